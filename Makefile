@@ -33,7 +33,7 @@ test: ## Runs every test: unit, property, simulation, end to end on real Docker 
 	scripts/ui --if-possible
 	cargo build --workspace --locked
 	EKIDEN_E2E=$$({ scripts/setup $(TESTED_WITH) && scripts/ui --if-possible; } 2>&1 | grep -q 'not available' || echo require) \
-		RUST_TEST_THREADS=$(THREADS) scripts/with-docker cargo test --workspace --locked
+		RUST_TEST_THREADS=$(THREADS) scripts/with-docker cargo test --workspace --locked --no-fail-fast
 
 engine: ## Runs the agent's tests on the Docker engine of another Debian: make engine SUITE=forky
 	scripts/setup build lab machine docker consul

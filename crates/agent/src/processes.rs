@@ -247,6 +247,15 @@ mod tests {
         child
     }
 
+    /// Waits for what other processes bring about, whenever they get the processor.
+    fn until(what: &str, holds: impl Fn() -> bool) {
+        let begun = Instant::now();
+        while !holds() {
+            assert!(begun.elapsed() < Duration::from_mins(1), "waited in vain until {what}");
+            std::thread::sleep(LOOK_AGAIN);
+        }
+    }
+
     #[tokio::test]
     async fn what_carries_a_mark_ends_with_all_that_came_of_it() {
         let mark = format!("test-{}", std::process::id());
@@ -255,11 +264,16 @@ mod tests {
             "trap '' TERM HUP; setsid sh -c 'trap \"\" TERM; sleep 1000 & sleep 1000' & \
              env -i sh -c 'sleep 1000; true' & (setsid sleep 1000 &) ; (sleep 1000 &); echo; sleep 1000; true",
         );
-        let other = marked(&format!("{mark}-other"), "echo; sleep 1000");
-        let before = carriers(&|it| it == mark, None, &mut BTreeSet::new());
-        assert!(before.len() >= 6, "{before:?}");
+        let other = marked(&format!("{mark}-other"), "echo; sleep 1000; true");
+        let sleepers = || -> BTreeSet<Name> {
+            let sleeps = |pid: i32| fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|it| it.starts_with(b"sleep"));
+            carriers(&|it| it == mark, None, &mut BTreeSet::new()).into_iter().filter(|it| sleeps(it.0)).collect()
+        };
+        // The shell does not wait for what it has sent to the background before it writes its line.
+        until("all six sleep", || sleepers().len() == 6);
+        let before = sleepers();
         let ended = end(|it| it == mark, Some(child.id() as i32)).await.unwrap();
-        assert!(ended.len() >= before.len(), "{} of {}", ended.len(), before.len());
+        assert!(ended.is_superset(&before), "{ended:?} of {before:?}");
         // Its parent, which is this test, has not asked yet how it ended.
         let id = child.id() as i32;
         let is_child = |it: &Name| it.0 == id;
@@ -303,6 +317,7 @@ mod tests {
         assert!(!listens(address, &[std::process::id() as i32]));
         assert!(!listens(address, &[]));
         drop(listener);
-        assert!(listeners(address).is_empty());
+        // A child that another test starts has the socket too, until it has become its program.
+        until("nobody listens", || listeners(address).is_empty());
     }
 }
