@@ -437,6 +437,7 @@ impl Changing<'_> {
             for port in &instance.ports {
                 node.release_port(*port, instance.id);
             }
+            node.hold_ports_of_orphans();
         });
         self.end_trial(instance);
         if let Some(reservation) = instance.reservation {

@@ -20,7 +20,8 @@ use crate::state::State;
 /// | 5 | environments; names of services in definitions; jobs; releases |
 /// | 6 | nodes whose clocks are wrong; what comparisons of builds have shown; how many environments somebody may have, and that they sleep |
 /// | 7 | jobs stay one instance when their group is scaled |
-pub const LEVEL: u32 = 7;
+/// | 8 | what orphans take of their nodes |
+pub const LEVEL: u32 = 8;
 
 /// From which level on the members are in the state.
 pub const MEMBERS: u32 = 2;
@@ -85,6 +86,9 @@ const ENVIRONMENTS_EACH: u32 = 6;
 /// From which level on environments are put to sleep, and their ends announced.
 pub(crate) const RESTS: u32 = 6;
 
+/// From which level on it is booked what orphans take.
+pub const FOOTPRINTS: u32 = 8;
+
 impl Command {
     /// From which level on it may be written. What members say of their own levels every program reads that has any.
     pub fn level(&self) -> u32 {
@@ -96,6 +100,7 @@ impl Command {
             | Self::AddMembers { .. }
             | Self::RemoveMember { .. } => MEMBERS,
             Self::Degrade { clock: Some(_), .. } => CLOCKS,
+            Self::FindStrangers { strangers, .. } if strangers.iter().any(|it| it.footprint.is_some()) => FOOTPRINTS,
             Self::Revoke { .. } => REVOCATIONS,
             Self::SetSecret { .. } | Self::RemoveSecret { .. } => SECRETS,
             Self::Cordon { .. } => CORDONS,

@@ -195,7 +195,10 @@ impl Agenda {
                     self.add(app.clone());
                 }
                 Event::NodeChanged { node } => self.note_node(state, node.id()),
-                Event::NodeRemoved { .. } | Event::ReservationChanged { .. } | Event::NodeJudged { .. } => {
+                Event::NodeRemoved { .. }
+                | Event::ReservationChanged { .. }
+                | Event::NodeJudged { .. }
+                | Event::OrphansChanged { .. } => {
                     self.due.append(&mut self.waiting);
                 }
                 Event::LockTaken { lock } => {
@@ -220,7 +223,6 @@ impl Agenda {
                 | Event::ReleaseAdded { .. }
                 | Event::PerfReportAdded { .. }
                 | Event::GroupChanged { .. }
-                | Event::OrphansChanged { .. }
                 | Event::InstanceEntered { .. } => {}
             }
         }

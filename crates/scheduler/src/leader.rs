@@ -240,7 +240,10 @@ fn weight(event: &Event) -> usize {
     match event {
         Event::AppPut { version, .. } => version.spec.instances as usize,
         // Room may have come for all that wait.
-        Event::InstanceRemoved { .. } | Event::NodeChanged { .. } | Event::NodeRemoved { .. } => MUCH,
+        Event::InstanceRemoved { .. }
+        | Event::NodeChanged { .. }
+        | Event::NodeRemoved { .. }
+        | Event::OrphansChanged { .. } => MUCH,
         _ => 1,
     }
 }

@@ -6,9 +6,9 @@
 use cluster::agent::{Observation, Seen};
 use cluster::{
     Adopted, Adoption, AppId, AppSpec, Build, CheckPort, CheckResult, Closeness, ClusterId, Command, Commit,
-    Constraint, CordonTerms, DeploymentId, End, EndKind, EnvironmentTerms, Evidence, Expect, GroupUpdate, Health,
-    HealthAnswer, HealthCheck, HealthKind, HostVolume, InstanceId, KillSelection, LockId, LockTerms, LogLine, Member,
-    Network, NodeDescription, NodeId, Once, Operator, Order, PathId, Policy, PortHolders, PortRange, PortSpec,
+    Constraint, CordonTerms, DeploymentId, End, EndKind, EnvironmentTerms, Evidence, Expect, Footprint, GroupUpdate,
+    Health, HealthAnswer, HealthCheck, HealthKind, HostVolume, InstanceId, KillSelection, LockId, LockTerms, LogLine,
+    Member, Network, NodeDescription, NodeId, Once, Operator, Order, PathId, Policy, PortHolders, PortRange, PortSpec,
     Protocol, Provenance, Readiness, Resources, Role, RunSpec, Scaling, Sealed, SecretVolume, Settings, Step,
     StopReason, Stranger, Stream, Sum, Terms, Timestamp, TokenTerms, Unreachable, UpgradeStrategy, Volume, VolumeMode,
     WantedHostPort,
@@ -183,7 +183,13 @@ fn terms() -> LockTerms {
 
 fn stranger() -> Stranger {
     let (app, node) = ("/pay/api".to_owned(), "n0".to_owned());
-    Stranger { instance: instance(1), app, node, agent: Some(5), running: true }
+    Stranger { instance: instance(1), app, node, agent: Some(5), running: true, footprint: None }
+}
+
+/// A container of which it is known what it takes.
+fn with_footprint() -> Command {
+    let footprint = Some(Footprint { resources: spec().run.resources, ports: vec![(31_000, Protocol::Both)] });
+    Command::FindStrangers { node: NodeId::new("n1"), strangers: vec![Stranger { footprint, ..stranger() }] }
 }
 
 fn steps() -> Vec<Step> {
@@ -374,6 +380,7 @@ fn commands() -> Vec<(&'static str, Command)> {
         ("execute_tick", Command::Execute { steps: vec![tick] }),
         ("put_apps_secrets", with_secrets()),
         ("put_apps_addresses", with_addresses()),
+        ("find_strangers_footprint", with_footprint()),
         ("put_environment_rest", rest()),
         ("execute_end_environment", Command::Execute { steps: vec![Step::EndEnvironment { path: path() }] }),
     ];

@@ -152,6 +152,10 @@ impl Identity {
             if orphan.reason != reason || orphan.running != runs || made_by[0] != made_by[1] {
                 return Err(format!("{node}: container {name} is {container:?}, it is said to be {orphan:?}"));
             }
+            let is_booked = container.ports.iter().all(|(port, _)| known.ports.contains_key(port));
+            if runs && !is_booked && state.level() >= cluster::level::FOOTPRINTS {
+                return Err(format!("{node}: orphan {name} has host ports {:?}, which are free", container.ports));
+            }
             if self.doomed.contains(&id) {
                 return Err(format!("{node}: orphan {name} was to go and is still there"));
             }

@@ -167,7 +167,9 @@ fn is_good(app: &App) -> bool {
 
 /// Whether no node that can start anything takes one more of its instances, found out one by one.
 fn has_no_room(state: &State, engines: &[(NodeId, Engine)], app: &App) -> bool {
-    state.nodes().all(|it| it.status != NodeStatus::Ready || is_sick(engines, it.id()) || !takes(state, it, app))
+    state
+        .nodes()
+        .all(|it| it.status != NodeStatus::Ready || is_sick(engines, it.id()) || !takes(state, engines, it, app))
 }
 
 /// Whether nothing ever starts on a node.
@@ -179,15 +181,19 @@ fn is_any_sick(engines: &[(NodeId, Engine)]) -> bool {
     engines.iter().any(|it| it.1.sick.is_some())
 }
 
-fn takes(state: &State, node: &Node, app: &App) -> bool {
+fn takes(state: &State, engines: &[(NodeId, Engine)], node: &Node, app: &App) -> bool {
     let spec = &app.current.spec;
     let there: Vec<_> = state.instances().filter(|it| it.node == *node.id()).collect();
+    let containers = engines.iter().filter(|it| it.0 == *node.id()).flat_map(|it| it.1.containers.values());
+    let orphans: Vec<_> =
+        containers.filter(|it| it.phase == Phase::Running && state.instance(it.instance).is_none()).collect();
+    let ports_of_orphans = || orphans.iter().flat_map(|it| &it.ports);
     let mut left = node.description.capacity;
-    for it in &there {
-        left = left.minus(&it.resources);
+    for it in there.iter().map(|it| it.resources).chain(orphans.iter().map(|it| it.resources)) {
+        left = left.minus(&it);
     }
     let kept: Vec<_> = state.reservations().filter(|it| it.node == *node.id()).collect();
-    left.disk_bytes -= kept.iter().map(|it| it.disk_bytes).sum::<u64>();
+    left.disk_bytes = left.disk_bytes.saturating_sub(kept.iter().map(|it| it.disk_bytes).sum());
     let Resources { cpu_milli, memory_bytes, mut disk_bytes } = spec.run.resources;
     let comes_home = is_resident(spec) && kept.iter().any(|it| it.app == app.id && it.holder.is_none() && !it.doomed);
     if is_resident(spec) && !comes_home {
@@ -198,7 +204,8 @@ fn takes(state: &State, node: &Node, app: &App) -> bool {
         disk_bytes += volume_bytes(spec);
     }
     let fits = left.cpu_milli >= cpu_milli && left.memory_bytes >= memory_bytes && left.disk_bytes >= disk_bytes;
-    let free = |port: u16| there.iter().all(|it| !it.ports.contains(&port));
+    let free =
+        |port: u16| there.iter().all(|it| !it.ports.contains(&port)) && ports_of_orphans().all(|it| it.0 != port);
     let meets = |it: &cluster::Instance, port: u16, protocol: Protocol| {
         let launched = state.app(&it.app).and_then(|app| app.versions.get(&it.run));
         let wanted = launched.into_iter().flat_map(|it| &it.spec.run.ports);
@@ -207,7 +214,10 @@ fn takes(state: &State, node: &Node, app: &App) -> bool {
         held.any(|(held, by)| held == port && by.meets(protocol))
     };
     let ports = spec.run.ports.iter().all(|wanted| match wanted.host_port {
-        WantedHostPort::Fixed(port) => there.iter().all(|it| !meets(it, port, wanted.protocol)),
+        WantedHostPort::Fixed(port) => {
+            there.iter().all(|it| !meets(it, port, wanted.protocol))
+                && !ports_of_orphans().any(|(held, by)| *held == port && by.meets(wanted.protocol))
+        }
         WantedHostPort::None | WantedHostPort::Any => true,
     });
     let range = node.description.ports;

@@ -193,7 +193,9 @@ fn found(state: &State, node: NodeId, instance: Option<cluster::InstanceId>, n: 
     let (app, made_by) = ("/a".to_owned(), node.to_string());
     let unknown = cluster::InstanceId::derive(state.cluster(), 1_000_000, n as u32);
     let instance = instance.filter(|_| n == 0).unwrap_or(unknown);
-    let strangers = vec![Stranger { instance, app, node: made_by, agent: Some(0), running: n > 1 }];
+    let resources = cluster::Resources { cpu_milli: 100 * n as u64, ..Default::default() };
+    let footprint = Some(cluster::Footprint { resources, ports: vec![(31_000, cluster::Protocol::Tcp)] });
+    let strangers = vec![Stranger { instance, app, node: made_by, agent: Some(0), running: n > 1, footprint }];
     Command::FindStrangers { node, strangers }
 }
 

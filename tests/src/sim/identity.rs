@@ -54,7 +54,7 @@ impl World {
             let node = format!("n{n}");
             let container = Container {
                 instance,
-                maker: Maker { app: "/earlier".to_owned(), node: node.clone(), agent: Some(agent) },
+                maker: Maker { app: "/earlier".to_owned(), node: node.clone(), agent: Some(agent), footprint: None },
                 image: "web:0".to_owned(),
                 resources: Resources::default(),
                 ports: Vec::new(),

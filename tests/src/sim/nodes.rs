@@ -113,7 +113,7 @@ impl NodeSeat {
     /// What the labels of a container that it makes say.
     pub(super) fn maker(&self, order: &Assignment) -> Maker {
         let (app, node) = (order.app.to_string(), self.id().to_string());
-        Maker { app, node, agent: Some(self.description.agent) }
+        Maker { app, node, agent: Some(self.description.agent), footprint: order.footprint() }
     }
 
     /// Its name.

@@ -1,6 +1,6 @@
 //! All members are lost, and the cluster comes back from a backup: nothing that runs is touched.
 
-use crate::harness::cluster::{Task, text};
+use crate::harness::cluster::{Task, list, text};
 use crate::harness::ekiden::verb;
 use crate::harness::wait::{figure, timed};
 use crate::harness::world::World;
@@ -64,6 +64,10 @@ fn a_cluster_comes_back_from_a_backup_and_nothing_that_runs_is_stopped() {
     assert_eq!(cluster.settled("/b", 1), first_of_b);
     assert_eq!(docker::running(&world.id), running, "nothing was stopped, nothing was started");
     assert_eq!(consul.catalog("c").expect("Consul answers").len(), 1, "who calls it reaches it");
+
+    let nodes = cluster.get("/v3/nodes");
+    let booked: u64 = list(&nodes["nodes"]).filter_map(|it| it["usedPorts"].as_u64()).sum();
+    assert_eq!(booked, 5, "the orphans' ports are given to nobody: {nodes}");
 
     // One command has them managed again, and none of them notices.
     let plan = verb(&cluster, &["orphan", "adopt", "--all", "--dry-run"]);

@@ -1877,11 +1877,11 @@ export interface Node {
   cordon?: Cordon | null;
   /** What it offers. */
   capacity: Resources;
-  /** What its instances hold. */
+  /** What its instances and orphans hold. */
   used: Resources;
   /** The range of host ports it offers. */
   ports: PortRange;
-  /** How many host ports its instances hold. */
+  /** How many host ports its instances and orphans hold. */
   usedPorts: number;
   /** What constraints may name. */
   attributes: Record<string, string>;

@@ -1,6 +1,6 @@
 //! What the engine shows of a container, in the agent's words.
 
-use super::spec::{LABEL_AGENT, LABEL_APP, LABEL_CONTAINER, LABEL_INSTANCE, LABEL_NODE, LABEL_POD};
+use super::spec::{LABEL_AGENT, LABEL_APP, LABEL_CONTAINER, LABEL_FOOTPRINT, LABEL_INSTANCE, LABEL_NODE, LABEL_POD};
 use bollard::models::{
     ContainerInspectResponse, ContainerStateStatusEnum, ContainerSummary, ContainerSummaryStateEnum, EndpointSettings,
     EventMessage,
@@ -91,7 +91,8 @@ pub(super) fn inspected(container: &ContainerInspectResponse) -> Part {
 fn maker(labels: &HashMap<String, String>) -> Maker {
     let text = |label| labels.get(label).cloned().unwrap_or_default();
     let agent = labels.get(LABEL_AGENT).and_then(|it| u64::from_str_radix(it, 16).ok());
-    Maker { app: text(LABEL_APP), node: text(LABEL_NODE), agent }
+    let footprint = labels.get(LABEL_FOOTPRINT).and_then(|it| serde_json::from_str(it).ok());
+    Maker { app: text(LABEL_APP), node: text(LABEL_NODE), agent, footprint }
 }
 
 fn role(labels: &HashMap<String, String>) -> Role {

@@ -34,6 +34,8 @@ pub const LABEL_APP: &str = "ekiden.app";
 pub const LABEL_INSTANCE: &str = "ekiden.instance";
 /// Label: the app's version the instance was launched for.
 pub const LABEL_VERSION: &str = "ekiden.version";
+/// Label: what the instance takes of its node, a [`cluster::Footprint`] as JSON, for an agent that has lost its memory.
+pub(super) const LABEL_FOOTPRINT: &str = "ekiden.footprint";
 /// Label of the container that holds a pod's network: the names of the pod's others.
 pub const LABEL_POD: &str = "ekiden.pod";
 /// Label: the reservation whose volumes the container has.
@@ -474,6 +476,7 @@ fn labels(assignment: &Assignment, place: &Place) -> HashMap<String, String> {
         ("MESOS_TASK_ID".to_owned(), task_id(&assignment.app, instance)),
     ]);
     labels.extend(assignment.reservation.map(|it| (LABEL_RESERVATION.to_owned(), it.to_string())));
+    labels.extend(assignment.footprint().map(|it| (LABEL_FOOTPRINT.to_owned(), serde_json::json!(it).to_string())));
     labels
 }
 

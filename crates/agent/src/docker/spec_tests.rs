@@ -133,6 +133,8 @@ fn check(what: &str, edit: impl FnOnce(&mut AppSpec), ports: &[u16], expect: &[(
         }
     }
     let mut found = made(spec, ports).expect(what);
+    // It repeats ports and resources, and has a test of its own.
+    found["Labels"].as_object_mut().unwrap().remove("ekiden.footprint");
     let variables =
         |it: &Value| it["Env"].as_array().unwrap().iter().map(|it| it.as_str().unwrap().to_owned()).collect::<Vec<_>>();
     if !expect.iter().any(|(path, _)| *path == "/Env") {
@@ -140,6 +142,21 @@ fn check(what: &str, edit: impl FnOnce(&mut AppSpec), ports: &[u16], expect: &[(
         found["Env"] = json!(injected);
     }
     assert_eq!(found, whole, "{what}");
+}
+
+#[test]
+fn a_container_tells_whoever_finds_it_what_it_takes() {
+    let mut spec = spec();
+    spec.run.ports = vec![port(53, Protocol::Udp, None)];
+    let expect = cluster::Footprint { resources: spec.run.resources, ports: vec![(31_007, Protocol::Udp)] };
+    let labels = made(spec, &[31_007]).unwrap()["Labels"].take();
+    assert_eq!(
+        labels["ekiden.footprint"],
+        r#"{"resources":{"cpu_milli":500,"memory_bytes":67108864,"disk_bytes":0},"ports":[[31007,"Udp"]]}"#,
+        "later versions read it"
+    );
+    let summary = serde_json::from_value(json!({ "State": "running", "Labels": labels })).unwrap();
+    assert_eq!(crate::docker::seen::listed(summary).unwrap().1.footprint, Some(expect));
 }
 
 #[test]

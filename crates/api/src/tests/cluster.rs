@@ -105,8 +105,14 @@ async fn orphans_are_listed_with_their_reason_and_removed_on_order() {
     let world = World::new();
     assert_eq!(world.ask("GET /v3/orphans", Value::Null).await.json(), json!({ "orphans": [] }));
     let instance = cluster::InstanceId::derive(world.fake.state().cluster(), 900, 1);
-    let stranger =
-        cluster::Stranger { instance, app: "/a".into(), node: "before".into(), agent: Some(1), running: true };
+    let stranger = cluster::Stranger {
+        instance,
+        app: "/a".into(),
+        node: "before".into(),
+        agent: Some(1),
+        running: true,
+        footprint: None,
+    };
     let found = Command::FindStrangers { node: NodeId::new("n1"), strangers: vec![stranger] };
     world.fake.apply(Principal::Agent(NodeId::new("n1")), found).unwrap();
     let list = world.ask("GET /v3/orphans", Value::Null).await.json();
@@ -141,6 +147,7 @@ async fn orphans_are_adopted_where_their_agent_remembers_what_they_are() {
         node: "n1".to_owned(),
         agent: Some(agent),
         running: true,
+        footprint: None,
     };
     let strangers = vec![stranger(ids[0], "/a"), stranger(ids[1], "/b"), stranger(ids[2], "/c")];
     let found = Command::FindStrangers { node: node.clone(), strangers };

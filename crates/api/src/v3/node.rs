@@ -38,11 +38,11 @@ pub struct Node {
     pub cordon: Option<Cordon>,
     /// What it offers.
     pub capacity: Resources,
-    /// What its instances hold.
+    /// What its instances and orphans hold.
     pub used: Resources,
     /// The range of host ports it offers.
     pub ports: PortRange,
-    /// How many host ports its instances hold.
+    /// How many host ports its instances and orphans hold.
     pub used_ports: u32,
     /// What constraints may name.
     pub attributes: BTreeMap<String, String>,

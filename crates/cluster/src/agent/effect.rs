@@ -3,7 +3,7 @@
 use super::{Assignment, Container, Exit, Observation, Outcome};
 use crate::catalog::{Gone, Wish, Writer};
 use crate::model::{
-    AppId, CheckResult, ClusterId, End, Evidence, Gap, HealthAnswer, HealthCheck, InstanceId, Readiness,
+    AppId, CheckResult, ClusterId, End, Evidence, Footprint, Gap, HealthAnswer, HealthCheck, InstanceId, Readiness,
     ReadinessResponse, Stranger, Version,
 };
 use serde::{Deserialize, Serialize};
@@ -221,7 +221,7 @@ pub struct Listed {
     pub maker: Maker,
 }
 
-/// Who made a container, and for which app, as its labels have it.
+/// Who made a container, for which app and with what of the node, as its labels have it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Maker {
     /// The app's path.
@@ -230,6 +230,8 @@ pub struct Maker {
     pub node: String,
     /// The agent's identity; absent on containers of earlier versions.
     pub agent: Option<u64>,
+    /// What its instance was given; absent on containers of earlier versions.
+    pub footprint: Option<Footprint>,
 }
 
 /// What Docker's list says of a container.

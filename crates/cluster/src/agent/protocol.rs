@@ -4,8 +4,8 @@ use super::Pace;
 use super::secrets::{Secrets, told};
 use crate::catalog::{Gone, Writer};
 use crate::model::{
-    AppId, AppSpec, CheckResult, ClusterId, End, Evidence, Gap, Health, InstanceId, NodeDescription, NodeId, Readiness,
-    Stranger, Timestamp, Version,
+    AppId, AppSpec, CheckResult, ClusterId, End, Evidence, Footprint, Gap, Health, InstanceId, NodeDescription, NodeId,
+    Readiness, Stranger, Timestamp, Version,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,6 +50,15 @@ pub struct Assignment {
     /// Its secrets, as long as it may have to be started. They come beside it, as [`ToAgent::Assign::secrets`], and are never kept.
     #[serde(skip)]
     pub secrets: Secrets,
+}
+
+impl Assignment {
+    /// What the instance takes of its node; nothing where it shall end, for that order does not say what it is.
+    pub fn footprint(&self) -> Option<Footprint> {
+        let run = &self.spec.as_ref()?.run;
+        let ports = self.ports.iter().zip(run.host_ports()).map(|(port, (_, protocol))| (*port, protocol));
+        Some(Footprint { resources: run.resources, ports: ports.collect() })
+    }
 }
 
 const fn one() -> u32 {

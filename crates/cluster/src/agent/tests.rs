@@ -31,7 +31,7 @@ fn settings(consul: bool) -> Settings {
 const AGENT: u64 = 0xa1;
 
 fn maker() -> Maker {
-    Maker { app: "/web".into(), node: "n1".into(), agent: Some(AGENT) }
+    Maker { app: "/web".into(), node: "n1".into(), agent: Some(AGENT), footprint: None }
 }
 
 fn order(n: u32) -> Assignment {

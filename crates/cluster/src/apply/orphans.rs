@@ -5,7 +5,7 @@ use crate::agent::{Assignment, Secrets};
 use crate::catalog::{Gone, Writer};
 use crate::command::Rejected;
 use crate::event::Event;
-use crate::model::{AppId, InstanceId, Node, NodeId, Orphan, OrphanReason, Stranger, Timestamp, Version};
+use crate::model::{AppId, Footprint, InstanceId, Node, NodeId, Orphan, OrphanReason, Stranger, Timestamp, Version};
 use crate::state::{KILL_GRACE_MS, State};
 use imbl::OrdMap;
 use std::collections::BTreeSet;
@@ -16,6 +16,9 @@ pub const MAX_ORPHANS: usize = 1_000;
 
 /// No longer text of a container's label is kept, bytes: app ids and names of nodes are not longer.
 const MAX_LABEL_BYTES: usize = 253;
+
+/// So many host ports of one orphan are booked; who is given another one of them cannot start, and is launched again.
+const MAX_PORTS: usize = 256;
 
 impl State {
     /// The orphans among the containers that a node's agent cannot place; what is known of them already stays.
@@ -30,10 +33,13 @@ impl State {
                 reason,
                 since: known.map_or(self.time, |it| it.since),
                 doomed: known.is_some_and(|it| it.doomed),
+                footprint: it.footprint.as_ref().filter(|_| it.running).map(|it| bounded(it, node)),
             };
             (it.instance, orphan)
         };
-        found.map(orphan).collect()
+        // An agent that is told to end one speaks of it no more, until it is removed: it has its ports for so long.
+        let ending = node.orphans.iter().filter(|(_, it)| it.doomed && it.footprint.is_some());
+        ending.map(|(id, it)| (*id, it.clone())).chain(found.map(orphan)).collect()
     }
 
     /// Which of these have no node in the cluster any more.
@@ -92,6 +98,14 @@ fn unknown_app() -> AppId {
     AppId::parse("/unknown").expect("a valid id")
 }
 
+/// What is believed of a footprint: it stood in a label, which anybody can write who makes containers.
+fn bounded(footprint: &Footprint, node: &Node) -> Footprint {
+    Footprint {
+        resources: footprint.resources.at_most(&node.description.capacity),
+        ports: footprint.ports.iter().copied().take(MAX_PORTS).collect(),
+    }
+}
+
 fn label(text: &str) -> String {
     let end = (0..=MAX_LABEL_BYTES.min(text.len())).rev().find(|it| text.is_char_boundary(*it)).unwrap_or(0);
     text[..end].chars().map(|it| if it.is_control() { '?' } else { it }).collect()
@@ -143,7 +157,7 @@ impl Changing<'_> {
     }
 
     fn put_orphans(&mut self, node: &Node, orphans: OrdMap<InstanceId, Orphan>) {
-        self.put_node(Node { orphans, ..node.clone() });
+        self.change_node(node.id(), |node| node.set_orphans(orphans));
         self.event(Event::OrphansChanged { node: node.id().clone() });
     }
 }

@@ -74,7 +74,7 @@ pub(crate) use node::attribute;
 pub use node::{Node, NodeDescription, NodeStatus, PortHolders, PortRange};
 pub use node_condition::NodeCondition;
 pub use once::{Answered, ONCE_KEPT, ONCE_MS, Once, Sum};
-pub use orphan::{Orphan, OrphanReason, Stranger};
+pub use orphan::{Footprint, Orphan, OrphanReason, Stranger};
 pub use perf_report::{PERF_REPORT_BYTES_MAX, PERF_REPORTS_KEPT, PERF_REPORTS_MAX, PerfReport};
 pub use pod::{Mount, Pod, PodCommand, PodContainer, PodVolume};
 pub use release::{RELEASE_BYTES_MAX, RELEASES_KEPT, RELEASES_MAX, Release};

@@ -1,7 +1,8 @@
 //! Nodes: machines that run instances.
 
 use super::{
-    Cordon, Grants, InstanceId, Moment, NodeCondition, NodeId, Orphan, Protocol, Resources, Timestamp, Trouble, Trust,
+    Cordon, Footprint, Grants, InstanceId, Moment, NodeCondition, NodeId, Orphan, Protocol, Resources, Timestamp,
+    Trouble, Trust,
 };
 use imbl::{OrdMap, OrdSet};
 use serde::de::value::MapAccessDeserializer;
@@ -18,7 +19,7 @@ pub struct Node {
     pub description: Arc<NodeDescription>,
     /// Whether instances may be placed on it.
     pub status: NodeStatus,
-    /// What its instances hold; also those that end, until their containers are confirmed removed.
+    /// What its instances hold, also those that end, until their containers are confirmed removed; and orphans that run.
     pub used: Resources,
     /// Who holds which host port; those that nobody holds are not in it.
     pub ports: OrdMap<u16, PortHolders>,
@@ -245,7 +246,7 @@ impl Node {
         &self.description.id
     }
 
-    /// What its instances leave.
+    /// What its instances and orphans leave.
     pub fn free(&self) -> Resources {
         self.description.capacity.minus(&self.used)
     }
@@ -317,6 +318,34 @@ impl Node {
         }
     }
 
+    /// What of [`Node::used`] its orphans have.
+    pub fn used_by_orphans(&self) -> Resources {
+        footprints(&self.orphans).fold(Resources::default(), |sum, (_, it)| sum.plus(&it.resources))
+    }
+
+    /// Has other orphans, and books what they take in place of what those before took.
+    pub(crate) fn set_orphans(&mut self, orphans: OrdMap<InstanceId, Orphan>) {
+        let used_by_instances = self.used.minus(&self.used_by_orphans());
+        let before = std::mem::replace(&mut self.orphans, orphans);
+        self.used = used_by_instances.plus(&self.used_by_orphans());
+        for (orphan, footprint) in footprints(&before) {
+            footprint.ports.iter().for_each(|(port, _)| self.release_port(*port, orphan));
+        }
+        self.hold_ports_of_orphans();
+    }
+
+    /// Books the orphans' ports that nobody holds. An instance may have been given one before the orphan was found: it
+    /// cannot start then, and its successor must not be given the same.
+    pub(crate) fn hold_ports_of_orphans(&mut self) {
+        for (orphan, footprint) in footprints(&self.orphans) {
+            for (port, protocol) in &footprint.ports {
+                let holders = self.ports.entry(*port).or_default();
+                holders.tcp = holders.tcp.or(protocol.has_tcp().then_some(orphan));
+                holders.udp = holders.udp.or(protocol.has_udp().then_some(orphan));
+            }
+        }
+    }
+
     /// Whether it was given up.
     pub const fn is_lost(&self) -> bool {
         matches!(self.status, NodeStatus::Lost { .. })
@@ -339,6 +368,10 @@ impl Node {
             _ => attribute(&self.description.attributes, field),
         }
     }
+}
+
+fn footprints(orphans: &OrdMap<InstanceId, Orphan>) -> impl Iterator<Item = (InstanceId, &Footprint)> {
+    orphans.iter().filter_map(|(id, it)| Some((*id, it.footprint.as_ref()?)))
 }
 
 /// The value of a constraint's field among these attributes.

@@ -1,6 +1,6 @@
 //! Containers of this cluster that nobody speaks of.
 
-use super::{InstanceId, Timestamp};
+use super::{InstanceId, Protocol, Resources, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// An instance's container that an agent found by its labels, and of which no assignment of its node speaks.
@@ -16,6 +16,18 @@ pub struct Stranger {
     pub agent: Option<u64>,
     /// Whether it runs.
     pub running: bool,
+    /// What it was given; absent where an earlier version made it, or tells of it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub footprint: Option<Footprint>,
+}
+
+/// What an instance takes of its node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Footprint {
+    /// Cpu, memory and disk, without volumes.
+    pub resources: Resources,
+    /// Host ports.
+    pub ports: Vec<(u16, Protocol)>,
 }
 
 /// A container that no assignment covers any more. It is left as it is until somebody has it removed.
@@ -33,6 +45,9 @@ pub struct Orphan {
     pub since: Timestamp,
     /// Somebody ordered that it be ended and removed.
     pub doomed: bool,
+    /// What is booked for it on its node; absent: it does not run, or nobody knows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub footprint: Option<Footprint>,
 }
 
 /// Why no assignment covers a container.

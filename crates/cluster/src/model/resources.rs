@@ -31,6 +31,16 @@ impl Resources {
         }
     }
 
+    /// This amount, but of nothing more than `limit` has.
+    #[must_use]
+    pub fn at_most(&self, limit: &Self) -> Self {
+        Self {
+            cpu_milli: self.cpu_milli.min(limit.cpu_milli),
+            memory_bytes: self.memory_bytes.min(limit.memory_bytes),
+            disk_bytes: self.disk_bytes.min(limit.disk_bytes),
+        }
+    }
+
     /// What is left of this amount after `other` was taken; never below zero.
     #[must_use]
     pub const fn minus(&self, other: &Self) -> Self {

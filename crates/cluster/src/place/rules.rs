@@ -196,8 +196,14 @@ impl<'a> Rules<'a> {
 
     /// The refusal of a node in words, with what is missing.
     pub fn detail(&self, node: &Node, reason: Reason) -> String {
-        let free = node.free();
-        let mebibytes = |bytes: u64| bytes / (1024 * 1024);
+        let lack = |what: &str, of: fn(&Resources) -> u64, told: fn(u64) -> String| {
+            let lack = format!("needs {} {what}, {} are free", told(of(&self.wanted)), told(of(&node.free())));
+            match of(&node.used_by_orphans()) {
+                0 => lack,
+                taken => format!("{lack}, and orphans have {} (ekiden orphan list)", told(taken)),
+            }
+        };
+        let mebibytes = |bytes: u64| (bytes / (1024 * 1024)).to_string();
         let cores = |milli: u64| format!("{}.{:03}", milli / 1000, milli % 1000);
         match reason {
             Reason::UnfulfilledRole => format!(
@@ -225,23 +231,9 @@ impl<'a> Rules<'a> {
                 NodeStatus::Degraded { reason } => format!("the node is degraded: {reason}"),
                 NodeStatus::Lost { .. } => "the node is lost: its agent was not heard of".to_owned(),
             },
-            Reason::InsufficientCpus => {
-                format!("needs {} cpus, {} are free", cores(self.wanted.cpu_milli), cores(free.cpu_milli))
-            }
-            Reason::InsufficientMemory => {
-                format!(
-                    "needs {} MiB of memory, {} are free",
-                    mebibytes(self.wanted.memory_bytes),
-                    mebibytes(free.memory_bytes)
-                )
-            }
-            Reason::InsufficientDisk => {
-                format!(
-                    "needs {} MiB of disk, {} are free",
-                    mebibytes(self.wanted.disk_bytes),
-                    mebibytes(free.disk_bytes)
-                )
-            }
+            Reason::InsufficientCpus => lack("cpus", |it| it.cpu_milli, cores),
+            Reason::InsufficientMemory => lack("MiB of memory", |it| it.memory_bytes, mebibytes),
+            Reason::InsufficientDisk => lack("MiB of disk", |it| it.disk_bytes, mebibytes),
             Reason::InsufficientPorts => self.why_no_ports(node),
         }
     }
@@ -287,6 +279,9 @@ impl<'a> Rules<'a> {
     fn why_no_ports(&self, node: &Node) -> String {
         let taken = self.fixed_ports.iter().find_map(|(port, it)| Some((port, node.port_holder(*port, *it)?)));
         match taken {
+            Some((port, holder)) if node.orphans.contains_key(&holder) => {
+                format!("host port {port} is held by orphan {holder} (ekiden orphan list)")
+            }
             Some((port, holder)) => format!("host port {port} is held by instance {holder}"),
             None => format!("needs {} ports of the node's range, fewer are free", self.n_drawn_ports),
         }

@@ -15,7 +15,7 @@ fn called(before: &str, now: &str) -> NodeDescription {
 }
 
 fn stranger(instance: InstanceId, made_by: &str, agent: Option<u64>) -> Stranger {
-    Stranger { instance, app: "/web".to_owned(), node: made_by.to_owned(), agent, running: true }
+    Stranger { instance, app: "/web".to_owned(), node: made_by.to_owned(), agent, running: true, footprint: None }
 }
 
 fn find(cluster: &mut Cluster, on: &str, strangers: &[Stranger]) -> Result<Applied, Rejected> {
@@ -233,4 +233,69 @@ fn what_a_lost_node_left_in_consul_is_nobodys_when_its_instances_are_given_up() 
     assert!(is_left(&cluster.state, &lost), "also when the node is forgotten");
     let of_others = [("ekiden-cluster".to_owned(), "0000000000ff".to_owned())];
     assert!(!is_left(&cluster.state, &lost.into_iter().chain(of_others).collect()), "of another cluster");
+}
+
+/// A container of `n1` that the cluster has forgotten, with so much of a core and with port 80.
+fn heavy(cpu_milli: u64) -> Stranger {
+    let resources = Resources { cpu_milli, ..Resources::default() };
+    let footprint = Some(Footprint { resources, ports: vec![(80, Protocol::Tcp)] });
+    Stranger { footprint, ..stranger(InstanceId::derive(ClusterId(1), 9_000, 0), "n1", None) }
+}
+
+/// An app of one instance, which takes a core and port 80.
+fn at_port_80() -> AppSpec {
+    let mut spec = app("/web", 1);
+    spec.run.resources.cpu_milli = 1_000;
+    spec.run.ports = vec![port(WantedHostPort::Fixed(80))];
+    spec
+}
+
+fn why_it_waits(cluster: &Cluster) -> String {
+    explain::app(&cluster.state, cluster.app("/web"), Moment(cluster.now)).expect("it waits").nodes.remove(0).2
+}
+
+#[test]
+fn what_an_orphan_takes_is_given_to_nobody_as_long_as_it_runs() {
+    let by_port = format!("host port 80 is held by orphan {} (ekiden orphan list)", heavy(0).instance);
+    for (cpu_milli, why) in [
+        (100, by_port.as_str()),
+        (3_500, "needs 1.000 cpus, 0.500 are free, and orphans have 3.500 (ekiden orphan list)"),
+        (u64::MAX, "needs 1.000 cpus, 0.000 are free, and orphans have 4.000 (ekiden orphan list)"),
+    ] {
+        let mut cluster = Cluster::with_nodes(1);
+        find(&mut cluster, "n1", &[heavy(cpu_milli)]).unwrap();
+        cluster.put(at_port_80()).unwrap();
+        assert_eq!(why_it_waits(&cluster), why);
+
+        find(&mut cluster, "n1", &[Stranger { running: false, ..heavy(cpu_milli) }]).unwrap();
+        assert_eq!(cluster.wanted("/web").len(), 1, "who waited is launched at once");
+        assert_eq!(cluster.state.node(&name("n1")).unwrap().used, at_port_80().run.resources);
+    }
+}
+
+#[test]
+fn a_port_that_was_given_away_before_its_orphan_was_found_is_not_given_again() {
+    let mut cluster = Cluster::with_nodes(1);
+    cluster.put(at_port_80()).unwrap();
+    let hasty = cluster.wanted("/web")[0];
+    find(&mut cluster, "n1", &[heavy(100)]).unwrap();
+    cluster.see(hasty, Seen::Removed);
+    cluster.wait(60_000);
+    assert!(why_it_waits(&cluster).starts_with("host port 80 is held by orphan"));
+}
+
+#[test]
+fn an_orphan_that_is_told_to_end_has_its_port_until_it_is_removed() {
+    let mut cluster = Cluster::with_nodes(1);
+    let instance = heavy(100).instance;
+    find(&mut cluster, "n1", &[heavy(100)]).unwrap();
+    cluster.put(at_port_80()).unwrap();
+    cluster.ask(Command::RemoveOrphans { instances: vec![instance] }).unwrap();
+    assert_eq!(find(&mut cluster, "n1", &[]), Err(Rejected::Nothing), "to its agent it is no stranger any more");
+    assert_eq!(cluster.wanted("/web"), []);
+
+    let seen =
+        Observation { instance, judged_by: Version::default(), trial: None, seen: Seen::Removed, evidence: None };
+    cluster.ask(Command::Report { node: name("n1"), observations: vec![seen], destroyed: Vec::new() }).unwrap();
+    assert_eq!(cluster.wanted("/web").len(), 1);
 }

@@ -41,7 +41,7 @@ impl Node {
             for output in self.agent.drain() {
                 let (instance, container) = match output {
                     Output::List { epoch } => {
-                        let maker = Maker { app: "/x".to_owned(), node: "n1".to_owned(), agent: None };
+                        let maker = Maker { app: "/x".to_owned(), node: "n1".to_owned(), ..Maker::default() };
                         let listing = Listing::Running { ip: None, ipv6: None };
                         let listed =
                             |it: &InstanceId| Listed { instance: *it, listing: listing.clone(), maker: maker.clone() };
@@ -338,4 +338,19 @@ fn what_cannot_be_adopted_says_why_and_runs_on() {
     assert!(matches!(after.adopt("/secret"), Err(Rejected::Unadoptable { instance, .. }) if instance == doomed));
     assert_eq!(after.node.running, runs);
     assert!(after.cluster.state.live_app(&id("/secret")).is_none());
+}
+
+#[test]
+fn what_is_deployed_after_a_restore_gets_no_port_of_an_orphan() {
+    let mut lost = Cluster::with_nodes(1);
+    let backup = lost.state.clone();
+    lost.put(plain("/unsaved", 3)).unwrap();
+    let mut node = Node::new();
+    node.is_told(&lost.state, true);
+
+    let mut after = After::restoring(backup, node);
+    after.cluster.put(plain("/later", 2)).unwrap();
+    let ports = |it: &Cluster| it.state.instances().flat_map(|it| it.ports.clone()).collect::<BTreeSet<_>>();
+    assert_eq!(ports(&lost), BTreeSet::from([31_000, 31_001, 31_002]));
+    assert_eq!(ports(&after.cluster), BTreeSet::from([31_003, 31_004]));
 }

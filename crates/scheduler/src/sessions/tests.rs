@@ -427,6 +427,21 @@ fn that_a_machines_clock_is_wrong_is_written_once_and_so_is_that_it_is_right_aga
 }
 
 #[test]
+fn what_orphans_take_is_written_once_all_members_read_it() {
+    let mut desk = Desk::new();
+    let link = desk.joined(1);
+    let footprint = Some(cluster::Footprint::default());
+    let (instance, app, node) = (InstanceId::derive(CLUSTER, 900, 0), "/a".to_owned(), "n1".to_owned());
+    let stranger = Stranger { instance, app, node, agent: Some(1), running: true, footprint: footprint.clone() };
+    for (level, expect) in [(cluster::level::FOOTPRINTS - 1, None), (cluster::level::FOOTPRINTS, footprint)] {
+        desk.apply(Command::Raise { level });
+        desk.say(link, FromAgent::Strangers { strangers: vec![stranger.clone()] });
+        desk.answer(&Answer::Done);
+        assert_eq!(desk.state.node(&NodeId::new("n1")).unwrap().orphans[&instance].footprint, expect);
+    }
+}
+
+#[test]
 fn what_an_agent_says_of_its_node_while_there_is_no_room_is_written_when_there_is() {
     let mut desk = Desk::new();
     let link = desk.joined(1);

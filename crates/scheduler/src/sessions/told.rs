@@ -5,7 +5,7 @@ use super::{
 };
 use cluster::agent::{FromAgent, ToAgent, bound_observations, bound_text};
 use cluster::catalog::MAX_WRITERS;
-use cluster::level::CLOCKS;
+use cluster::level::{CLOCKS, FOOTPRINTS};
 use cluster::{Command, NodeId, NodeStatus, State, Timestamp};
 
 /// No agent tells of more containers that nobody speaks of.
@@ -58,7 +58,13 @@ impl Sessions {
                 self.submit_report(link, node);
             }
             FromAgent::Strangers { strangers } if strangers.len() > STRANGERS_TOLD_MAX => self.end(link, None),
-            FromAgent::Strangers { strangers } => {
+            FromAgent::Strangers { mut strangers } => {
+                if state.level() < FOOTPRINTS {
+                    // Agents tell again now and then, also when all members read it.
+                    for it in &mut strangers {
+                        it.footprint = None;
+                    }
+                }
                 session.strangers = Some(Strangers { strangers, attempt: Attempt::WaitsUntil(clock) });
                 self.find(link, &node, state);
             }

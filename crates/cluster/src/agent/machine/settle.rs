@@ -124,6 +124,7 @@ impl Agent {
             node: node.clone(),
             agent,
             running: it.is_running(),
+            footprint: it.assignment.footprint(),
         };
         let left =
             |it: &&Known| it.orphan && !it.assignment.stop && !matches!(it.container, None | Some(Container::Absent));

@@ -29,9 +29,9 @@ impl Agent {
                 if !self.quarantined.contains_key(&instance) && maker.agent.is_none_or(|it| it == self.settings.agent) {
                     self.outputs.push(Output::Note(Note::Quarantined(instance)));
                 }
-                let Maker { app, node, agent } = maker;
+                let Maker { app, node, agent, footprint } = maker;
                 let running = matches!(listing, Listing::Running { .. });
-                strangers.insert(instance, Stranger { instance, app, node, agent, running });
+                strangers.insert(instance, Stranger { instance, app, node, agent, running, footprint });
                 continue;
             };
             if known.busy.is_some() || known.epoch > epoch {

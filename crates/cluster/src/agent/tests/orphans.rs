@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::catalog::{Gone, Writer};
-use crate::model::Stranger;
+use crate::model::{Footprint, Protocol, Stranger};
 use std::collections::BTreeSet;
 
 /// What is to be done, with what is told of strangers.
@@ -113,10 +113,17 @@ fn a_stranger_stays_in_consul_only_until_the_cluster_has_spoken() {
 #[test]
 fn a_stranger_is_what_its_labels_say() {
     let mut desk = Desk::new(true);
-    let other = Maker { app: "/pay/api".into(), node: "before".into(), agent: None };
+    let footprint = Some(Footprint { ports: vec![(80, Protocol::Tcp)], ..Footprint::default() });
+    let other = Maker { app: "/pay/api".into(), node: "before".into(), agent: None, footprint: footprint.clone() };
     list(&mut desk, &[(9, other)]);
     let outputs = all(&mut desk, vec![]);
-    let expect =
-        Stranger { instance: instance(9), app: "/pay/api".into(), node: "before".into(), agent: None, running: true };
+    let expect = Stranger {
+        instance: instance(9),
+        app: "/pay/api".into(),
+        node: "before".into(),
+        agent: None,
+        running: true,
+        footprint,
+    };
     assert!(outputs.contains(&Output::Strangers { strangers: vec![expect] }), "{outputs:?}");
 }
