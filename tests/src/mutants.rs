@@ -166,6 +166,10 @@ pub enum Mutant {
     LeaksPorts,
     /// Two apps get one service port.
     GivesServicePortsTwice,
+    /// A leader raises the level of formats as soon as it reads them itself.
+    RisesAlone,
+    /// What users ask for is written though not all members read it.
+    WritesAhead,
 }
 
 impl Mutant {
@@ -246,6 +250,8 @@ impl Mutant {
         (Self::KeepsLocks, &["progress", "locks"], 3),
         (Self::LeaksPorts, &["progress"], 7),
         (Self::GivesServicePortsTwice, &["capacity"], 2),
+        (Self::RisesAlone, &["formats"], 1),
+        (Self::WritesAhead, &["formats"], 1),
     ];
 
     /// The mutant of that name, as `Debug` prints it.

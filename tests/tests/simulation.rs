@@ -164,6 +164,7 @@ fn every_promise_has_a_planted_fault() {
         "doors",
         "conditions",
         "haste",
+        "formats",
     ];
     for promise in promises {
         assert!(Mutant::ALL.iter().any(|it| it.1.first() == Some(&promise)), "{promise} is believed untried");

@@ -63,7 +63,7 @@ impl Check for Agreement {
                 }
                 self.compare(*member, &taken.after)
             }
-            Fact::Replaced { member, state } | Fact::Started { member, state } if state.index() > 0 => {
+            Fact::Replaced { member, state } | Fact::Started { member, state, .. } if state.index() > 0 => {
                 self.compare(*member, state)
             }
             _ => Ok(()),

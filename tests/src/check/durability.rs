@@ -93,7 +93,7 @@ impl Check for Durability {
                 }
                 self.holds(0, &taken.after)
             }
-            Fact::Started { member, state } | Fact::Replaced { member, state } => self.holds(*member, state),
+            Fact::Started { member, state, .. } | Fact::Replaced { member, state } => self.holds(*member, state),
             Fact::Answered { name, answer: Told::Done(index, _) } => {
                 match self.applied.get(*name) {
                     Some(at) if at == index => {}

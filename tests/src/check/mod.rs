@@ -10,6 +10,7 @@ mod contact;
 mod doors;
 mod durability;
 mod evidence;
+mod formats;
 mod freshness;
 mod haste;
 mod honesty;
@@ -46,6 +47,8 @@ pub enum Fact<'a> {
     Started {
         /// Which one.
         member: u64,
+        /// The level of formats that its program reads.
+        level: u32,
         /// Its state, as of its last snapshot.
         state: &'a State,
     },
@@ -269,6 +272,7 @@ impl Checks {
         let checks: Vec<Box<dyn Check>> = vec![
             Box::<agreement::Agreement>::default(),
             Box::<durability::Durability>::default(),
+            Box::<formats::Formats>::default(),
             Box::<freshness::Freshness>::default(),
             Box::<linearizability::Linearizability>::default(),
             Box::<uniqueness::Uniqueness>::default(),

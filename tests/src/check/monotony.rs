@@ -23,7 +23,7 @@ impl Check for Monotony {
 
     fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
         match fact {
-            Fact::Started { member, state } => {
+            Fact::Started { member, state, .. } => {
                 self.at(*member, state);
                 Ok(())
             }

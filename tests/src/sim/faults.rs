@@ -6,6 +6,7 @@
 use super::life::Life;
 use super::rng::Rng;
 use crate::mutants::Mutant;
+use cluster::level::{LEVEL, MEMBERS};
 
 /// The shape and the faults of one world. A rate is the mean time between two such faults in milliseconds; 0: never.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -92,6 +93,8 @@ pub struct Options {
     pub strangers: bool,
     /// The longest frame that agents take.
     pub frame_bytes: usize,
+    /// The level of formats that the founders' program reads. Each of them has the newest from its second start on.
+    pub first_level: u32,
     /// How time passes.
     pub life: Life,
 }
@@ -170,7 +173,16 @@ impl Options {
             forgets,
             strangers: rng.chance(300),
             frame_bytes: *rng.pick(&[1 << 15, api::link::MAX_FRAME_BYTES]),
+            first_level: LEVEL,
             life: Life::SHORT,
+        }
+    }
+
+    /// Has every tenth world begin with an earlier version, each of them in turn. Nothing is drawn for it, so that the
+    /// seeds that once showed a bug tell their stories still.
+    pub fn mix_versions(&mut self, seed: u64) {
+        if seed % 10 == 6 {
+            self.first_level = MEMBERS + (seed / 10) as u32 % (LEVEL - MEMBERS);
         }
     }
 
@@ -294,6 +306,8 @@ impl Options {
                 self.think_ms = 15_000;
                 self.start_fails = 500;
             }
+            Mutant::RisesAlone => (self.n_members, self.crash_ms, self.first_level) = (3, 8_000, LEVEL - 1),
+            Mutant::WritesAhead => (self.operator_ms, self.first_level) = (4_000, MEMBERS),
             Mutant::OldWishesWin => self.consul = true,
             Mutant::NeverFails => self.node_gone = false,
             _ => {}

@@ -7,6 +7,7 @@ use super::world::{Event, World};
 use crate::check::{self, Fact, Told, home};
 use crate::mutants::{self, Mutant};
 use cluster::agent::Pace;
+use cluster::level::LEVEL;
 use cluster::{AppId, Applied, ClusterId, Command, Moment, NodeId, Principal, Rejected, Settings, State, Timestamp};
 use scheduler::leader::{Ask, Beginning, Leader};
 use scheduler::member::{Answer, Input, Refused, Status, Ticket};
@@ -44,7 +45,7 @@ impl World {
         let Some(seat) = self.seats.get_mut(&id) else { return };
         let moment = seat.moment(self.now).unwrap_or_default();
         let Some(life) = &mut seat.life else { return };
-        let announcement = status.leader.and_then(|_| life.member.machine().0.announcement(id, false));
+        let announcement = status.leader.and_then(|_| announcement(&life.member.machine().0, id, life.level));
         if status.leading && life.leader.is_none() {
             life.state = life.member.machine().0.clone();
             let beginning =
@@ -111,6 +112,9 @@ impl World {
         if mutants::planted(Mutant::IgnoresMassSilence) {
             asks.extend(leader.held(state).into_iter().map(Ask::Lose));
         }
+        if mutants::planted(Mutant::RisesAlone) && self.rng.chance(100) {
+            asks.extend(state.rise([id]).map(Ask::Other));
+        }
         asks.extend(leader.plan(state, now));
         if mutants::planted(Mutant::WritesAtRest) && asks.is_empty() && self.rng.chance(100) {
             asks.push(Ask::Other(Command::Execute { steps: Vec::new() }));
@@ -135,6 +139,11 @@ impl World {
         let Some(seat) = self.seats.get_mut(&id) else { return };
         let now = seat.clocks(self.now);
         let Some(life) = &mut seat.life else { return };
+        // Users are kept from what is too new by the shell, which is not here. All others have to know it themselves.
+        let is_too_new = command.level() > life.state.level().max(self.options.first_level);
+        if is_too_new && matches!(principal, Principal::User { .. }) && !mutants::planted(Mutant::WritesAhead) {
+            return;
+        }
         life.next_ticket += 1;
         let ticket = Ticket(life.next_ticket);
         life.tickets.insert(ticket, asked);
@@ -290,4 +299,9 @@ impl World {
         }
         self.see(&Fact::GivenUp { node, reachable_ms, allowed_ms });
     }
+}
+
+/// What a member says of itself whose program reads formats up to `level`.
+fn announcement(state: &State, member: u64, level: u32) -> Option<Command> {
+    if level == LEVEL { state.announcement(member, false) } else { Some(Command::Announce { member, level }) }
 }

@@ -9,6 +9,7 @@ use super::world::{Event, World};
 use crate::check::Fact;
 use crate::mutants::{self, Mutant};
 use api::user::sum_of;
+use cluster::level::LEVEL;
 use cluster::{Command, Moment, Principal, State};
 use scheduler::leader::Leader;
 use scheduler::log::{Log, Options as LogOptions, SnapshotFile, write_snapshot};
@@ -53,6 +54,8 @@ pub(super) struct Seat {
 /// A running process.
 pub(super) struct Life {
     pub(super) member: Member<Replica>,
+    /// The level of formats that its program reads.
+    pub(super) level: u32,
     pub(super) log: Log,
     /// What is to be written, in order.
     pub(super) readies: VecDeque<Ready>,
@@ -153,6 +156,7 @@ impl World {
             }
             Err(error) => return self.checks.fail("recovery", format!("member {id} cannot start: {error}")),
         };
+        let level = if seat.incarnation == 1 && !voters.is_empty() { self.options.first_level } else { LEVEL };
         let config = Config {
             incarnation: seat.incarnation,
             // Nothing random: which member ticks when is up to the seed.
@@ -170,6 +174,7 @@ impl World {
         let state = member.machine().0.clone();
         seat.life = Some(Life {
             member,
+            level,
             log,
             readies: VecDeque::new(),
             writing: false,
@@ -192,7 +197,7 @@ impl World {
             past: state.clone(),
         });
         self.say(format_args!("member {id} starts at {}", state.index()));
-        self.see(&Fact::Started { member: id, state: &state });
+        self.see(&Fact::Started { member: id, level, state: &state });
         self.drain(id);
     }
 

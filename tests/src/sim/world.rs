@@ -199,8 +199,9 @@ pub fn play(seed: u64, mutant: Option<Mutant>, keep_trace: bool) -> Verdict {
     if seed >= LONG_LIVED {
         options.live_long(&mut rng);
     }
-    if let Some(mutant) = mutant {
-        options.suit(mutant);
+    match mutant {
+        Some(mutant) => options.suit(mutant),
+        None => options.mix_versions(seed),
     }
     play_with(seed, rng, options, mutant, keep_trace)
 }
