@@ -3,9 +3,10 @@
 //! Some apps are changed all the time, each by one writer who remembers what was acknowledged; others are only there.
 //! Others read them, at any member: all of it together must be linearizable. Somebody asks Consul for apps, and then them.
 //! After each round all is healed, and within a while everything must be as wanted: in the state of every member, on every
-//! engine, and in Consul.
+//! engine, and in Consul. And no container has ended that had no reason to.
 
 use super::faults::{Dice, Fault};
+use super::witness::Witness;
 use super::{Ends, Lab, N, named, web};
 use crate::harness::app::with;
 use crate::harness::cluster::{Cluster, text};
@@ -222,12 +223,13 @@ fn whatever_breaks_all_is_as_wanted_again_and_nothing_acknowledged_is_lost() {
     eventually("all is as wanted before anything breaks", HEALS_WITHIN, || lab.trouble());
 
     let (mut dice, began, mut n_rounds, mut longest) = (Dice(seed), Instant::now(), 0, Duration::ZERO);
-    let (mut n_writes, mut n_reads) = (0, 0);
+    let (mut n_writes, mut n_reads, mut n_spared) = (0, 0, 0);
     let (visitor, mut kinds) = (Visitor::default(), BTreeMap::<String, u32>::new());
     while began.elapsed() < Duration::from_secs(60 * minutes) {
         n_rounds += 1;
         let faults = draw(&mut dice, only.as_deref());
         figure(&format!("round {n_rounds} of seed {seed}"), format!("{faults:?}"));
+        let witness = Witness::call(&lab);
         let (heard, over) = (Heard::default(), AtomicBool::new(false));
         for app in CHANGED {
             let Told::Is(there) = read(lab.members[0], app) else { continue };
@@ -272,6 +274,7 @@ fn whatever_breaks_all_is_as_wanted_again_and_nothing_acknowledged_is_lost() {
         for writer in &writers {
             writer.check(&lab);
         }
+        n_spared += witness.judge(&lab, &faults, &quiet).unwrap_or_else(|it| panic!("the engines say: {it}"));
         let history = lock(&heard).check().unwrap_or_else(|it| panic!("not linearizable: {it}"));
         (n_writes, n_reads) = (n_writes + history.writes, n_reads + history.reads);
         let seen = format!("{} writes and {} reads were linearizable", history.writes, history.reads);
@@ -283,6 +286,7 @@ fn whatever_breaks_all_is_as_wanted_again_and_nothing_acknowledged_is_lost() {
     }
     let (answered, in_vain) = (visitor.answered.load(Ordering::Relaxed), visitor.in_vain.load(Ordering::Relaxed));
     figure("rounds", format!("{n_rounds}; healed after {longest:.1?} at most; faults: {kinds:?}"));
+    figure("containers that had no reason to end in a round, and did not", n_spared);
     figure("linearizable", format!("{n_writes} writes and {n_reads} reads"));
     figure(
         "who asked Consul was answered",

@@ -32,6 +32,8 @@ pub(super) enum Fault {
     OneWay(u64, u64),
     /// A third of what it is sent is lost.
     Loss(u64),
+    /// What it is sent comes a fifth of a second late.
+    Delay(u64),
     /// There is no room on the disk that its member and its agent write to.
     Disk(u64),
     /// The clock that its member sees is a day ahead.
@@ -62,7 +64,8 @@ impl Fault {
             6 => Self::Blackout,
             7..=8 => Self::Freeze(it),
             9..=10 => Self::Slow(it),
-            11..=13 => Self::Cable(it),
+            11..=12 => Self::Cable(it),
+            13 => Self::Delay(it),
             14..=15 if it != other => Self::OneWay(it, other),
             14..=17 => Self::Loss(it),
             18 => Self::Disk(it),
@@ -93,6 +96,7 @@ impl Fault {
             | Self::Cable(it)
             | Self::OneWay(it, _)
             | Self::Loss(it)
+            | Self::Delay(it)
             | Self::Disk(it)
             | Self::Clock(it)
             | Self::Member(it)
@@ -111,9 +115,18 @@ impl Fault {
         matches!((self.machine(), other.machine()), (Some(one), Some(other)) if one != other)
     }
 
+    /// Whether it ends the containers of a machine, or keeps them from answering their health checks.
+    pub(super) const fn hurts_containers_of(self, machine: u64) -> bool {
+        match self {
+            Self::Power(it) | Self::Crash(it) | Self::Freeze(it) | Self::Slow(it) | Self::Engine(it) => it == machine,
+            Self::Blackout => true,
+            _ => false,
+        }
+    }
+
     /// Makes it so.
     pub(super) fn begin(self) {
-        match self {
+        let said = match self {
             Self::Power(it) => does(&format!("off {it}")),
             Self::Crash(it) => does(&format!("crash {it}")),
             Self::Blackout => (1..=N).map(|it| does(&format!("crash {it}"))).collect(),
@@ -122,6 +135,7 @@ impl Fault {
             Self::Cable(it) => does(&format!("cut {it}")),
             Self::OneWay(it, other) => does(&format!("drop {it} {other}")),
             Self::Loss(it) => does(&format!("loss {it} 33")),
+            Self::Delay(it) => does(&format!("delay {it} 200")),
             Self::Disk(it) => does(&format!("fill {it}")),
             Self::Clock(it) => does(&format!("clock {it} +1d")),
             Self::Member(it) => does(&format!("in {it} pkill -KILL -f ekiden.server")),
@@ -132,6 +146,7 @@ impl Fault {
             Self::Consul(it) => does(&format!("in {it} pkill -KILL -x consul")),
             Self::ConsulWiped(it) => does(&format!("wipe {it} consul")),
         };
+        print!("{said}");
     }
 
     /// Ends it. What was killed is started again by its own machine.
@@ -142,7 +157,7 @@ impl Fault {
             Self::Freeze(it) => does(&format!("thaw {it}")),
             Self::Slow(it) => does(&format!("fast {it}")),
             Self::Cable(it) => does(&format!("heal {it}")),
-            Self::OneWay(..) | Self::Loss(_) => does("pass"),
+            Self::OneWay(..) | Self::Loss(_) | Self::Delay(_) => does("pass"),
             Self::Disk(it) => does(&format!("empty {it}")),
             Self::Clock(it) => does(&format!("clock {it} +0")),
             Self::EngineHangs(it) => does(&format!("engine {it} CONT")),

@@ -5,6 +5,7 @@
 //! |---|---|
 //! | [`faults`] | what breaks |
 //! | [`chaos`] | whether all is as wanted again after it: `make chaos` |
+//! | [`witness`] | whether containers were ended on the way |
 //! | [`failover`] | how long it takes until somebody else serves: `make failover` |
 //! | [`lost`] | how a machine is replaced that never comes back: `make failover` |
 //! | [`steady`] | what costs nobody an instance: `make failover` |
@@ -14,6 +15,7 @@ mod failover;
 mod faults;
 mod lost;
 mod steady;
+mod witness;
 
 use crate::harness::cluster::{Cluster, list, text};
 use crate::harness::ekiden::ekiden;
@@ -208,6 +210,12 @@ impl Lab {
         says("docker", &[&["--host", &host], args].concat())
     }
 
+    /// The apps of all containers on a machine, by their instances.
+    fn containers(&self, n: u64) -> BTreeMap<String, String> {
+        let said = self.docker(n, &["ps", "--all", "--format", r#"{{.Names}} {{.Label "ekiden.app"}}"#]);
+        said.lines().filter_map(|it| it.split_once(' ')).map(|(name, app)| (name.to_owned(), app.to_owned())).collect()
+    }
+
     /// Asks one member after the other until one answers as asked for.
     fn ask(&self, method: &str, path: &str, body: &Value) -> Result<Value, String> {
         let body = if body.is_null() { Vec::new() } else { body.to_string().into_bytes() };
@@ -241,20 +249,21 @@ impl Lab {
         if all.iter().any(|it| *it != all[0]) {
             return Err(format!("members differ: {all:?}"));
         }
-        let mut wanted = 0;
+        let mut wanted = BTreeSet::new();
         let mut serving: BTreeMap<&str, Served> = BTreeMap::new();
         for app in list(&all[0]["apps"]) {
             if app["tasksHealthy"] != app["instances"] || app["tasksRunning"] != app["instances"] {
                 return Err(app.to_string());
             }
-            wanted += app["instances"].as_u64().unwrap_or_default();
+            let instance = |it: &Value| text(&it["id"]).rsplit('.').next().unwrap_or_default().to_owned();
+            wanted.extend(list(&app["tasks"]).map(|it| (text(&it["host"]).to_owned(), instance(it))));
             let task = |it: &Value| (text(&it["host"]).to_owned(), it["ports"][0].as_u64().unwrap_or_default() as u16);
             serving.insert(text(&app["id"]), list(&app["tasks"]).map(task).collect());
         }
-        let there: Vec<usize> =
-            (1..=N).map(|it| self.docker(it, &["ps", "--all", "--quiet"]).lines().count()).collect();
-        if there.iter().sum::<usize>() as u64 != wanted {
-            return Err(format!("{there:?} of {wanted} containers"));
+        let on = |n| self.containers(n).into_keys().map(move |it| (address(n, 0).ip().to_string(), it));
+        let there: BTreeSet<(String, String)> = (1..=N).flat_map(on).collect();
+        if there != wanted {
+            return Err(format!("containers: {:?} are missing, {:?} are nobody's", &wanted - &there, &there - &wanted));
         }
         for (app, serving) in serving {
             for n in 1..=N {
