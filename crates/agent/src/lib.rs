@@ -43,6 +43,8 @@ mod line;
 mod logs;
 mod members;
 mod metrics;
+#[cfg(test)]
+mod patience;
 mod probe;
 mod processes;
 mod renewal;

@@ -240,13 +240,16 @@ mod tests {
             stream.write_all(answer).await.unwrap();
             std::future::pending::<()>().await;
         });
-        let answer = Asker::new().get(&get, 1_000, is_failure, Duration::from_millis(200)).await.ok().unwrap();
+        let answer = Asker::new().get(&get, 1_000, is_failure, 2 * SECOND).await.ok().unwrap();
         assert_eq!((answer.status.as_u16(), answer.body.as_slice()), (503, &b"no database"[..]));
     }
 
     #[tokio::test]
     async fn where_nobody_listens_is_told_from_where_nothing_is_said() {
-        let port = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap().port();
+        // It keeps others from the port, and does not listen.
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let port = socket.local_addr().unwrap().port();
         let asker = Asker::new();
         let get = |tls| Get { host: "127.0.0.1".into(), port, path: "/".into(), tls };
         for tls in [false, true] {

@@ -234,6 +234,7 @@ fn sockets_of(pid: i32) -> Vec<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::patience::until;
     use std::net::TcpListener;
     use std::process::{Child, Command, Stdio};
 
@@ -245,15 +246,6 @@ mod tests {
         let mut first = [0];
         std::io::Read::read_exact(child.stdout.as_mut().unwrap(), &mut first).unwrap();
         child
-    }
-
-    /// Waits for what other processes bring about, whenever they get the processor.
-    fn until(what: &str, holds: impl Fn() -> bool) {
-        let begun = Instant::now();
-        while !holds() {
-            assert!(begun.elapsed() < Duration::from_mins(1), "waited in vain until {what}");
-            std::thread::sleep(LOOK_AGAIN);
-        }
     }
 
     #[tokio::test]
@@ -317,7 +309,6 @@ mod tests {
         assert!(!listens(address, &[std::process::id() as i32]));
         assert!(!listens(address, &[]));
         drop(listener);
-        // A child that another test starts has the socket too, until it has become its program.
         until("nobody listens", || listeners(address).is_empty());
     }
 }

@@ -168,6 +168,7 @@ fn random() -> std::io::Result<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::patience::until;
     use cluster::ClusterId;
 
     fn saved() -> Saved {
@@ -181,8 +182,10 @@ mod tests {
         let first = Dir::open(dir.path(), 7).unwrap();
         assert!(matches!(Dir::open(dir.path(), 7), Err(Error::InUse { .. })));
         drop(first);
-        assert!(matches!(Dir::open(dir.path(), 8), Err(Error::Other { known: 7, certified: 8, .. })));
-        assert_eq!(Dir::open(dir.path(), 7).unwrap().id, 7);
+        until("another id is refused", || {
+            matches!(Dir::open(dir.path(), 8), Err(Error::Other { known: 7, certified: 8, .. }))
+        });
+        until("its own is taken", || Dir::open(dir.path(), 7).is_ok_and(|it| it.id == 7));
         assert_eq!(identity_of(dir.path()), Some(7));
     }
 

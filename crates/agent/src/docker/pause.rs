@@ -106,6 +106,8 @@ impl Docker {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::patience::until;
+    use std::io::ErrorKind::ExecutableFileBusy;
     use std::os::unix::fs::PermissionsExt;
     use std::os::unix::process::ExitStatusExt;
     use std::process::Command;
@@ -116,7 +118,12 @@ mod tests {
         let file = dir.path().join("pause");
         std::fs::write(&file, program(std::env::consts::ARCH).unwrap()).unwrap();
         std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o755)).unwrap();
-        let mut child = Command::new(&file).spawn().unwrap();
+        let mut child = Err(ExecutableFileBusy.into());
+        until("nobody has it open to write", || {
+            child = Command::new(&file).spawn();
+            !child.as_ref().is_err_and(|it| it.kind() == ExecutableFileBusy)
+        });
+        let mut child = child.unwrap();
         std::thread::sleep(std::time::Duration::from_millis(300));
         assert_eq!(child.try_wait().unwrap(), None);
         child.kill().unwrap();

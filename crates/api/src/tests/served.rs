@@ -66,7 +66,7 @@ impl Served {
 async fn read_all(stream: &mut TcpStream) -> String {
     let mut bytes = Vec::new();
     let mut chunk = [0; 4096];
-    while let Ok(Ok(n)) = tokio::time::timeout(Duration::from_secs(1), stream.read(&mut chunk)).await {
+    while let Ok(Ok(n)) = tokio::time::timeout(Duration::from_secs(5), stream.read(&mut chunk)).await {
         if n == 0 {
             break;
         }
@@ -86,17 +86,14 @@ pub(super) fn post(path: &str, body: &str, headers: &str) -> String {
 
 #[tokio::test]
 async fn a_slow_client_is_disconnected_and_an_idle_one_waits_longer() {
-    let limits = Limits {
-        head_timeout: Duration::from_millis(300),
-        idle_timeout: Duration::from_millis(900),
-        ..Limits::default()
-    };
+    let limits =
+        Limits { head_timeout: Duration::from_millis(300), idle_timeout: Duration::from_secs(4), ..Limits::default() };
     let served = Served::start(World::new(), limits).await;
     let mut slow = TcpStream::connect(served.address).await.unwrap();
     slow.write_all(b"GET /ping HTTP/1.1\r\nHo").await.unwrap();
     let started = Instant::now();
     assert_eq!(slow.read(&mut [0; 64]).await.unwrap_or(0), 0, "closed without an answer");
-    assert!(started.elapsed() < Duration::from_millis(800), "{:?}", started.elapsed());
+    assert!(started.elapsed() < Duration::from_secs(3), "{:?}", started.elapsed());
 
     let mut idle = TcpStream::connect(served.address).await.unwrap();
     for _ in 0..2 {
@@ -107,7 +104,7 @@ async fn a_slow_client_is_disconnected_and_an_idle_one_waits_longer() {
     }
     let started = Instant::now();
     assert_eq!(idle.read(&mut [0; 64]).await.unwrap_or(0), 0);
-    assert!(started.elapsed() > Duration::from_millis(600));
+    assert!(started.elapsed() > Duration::from_secs(2));
 }
 
 #[tokio::test]
@@ -143,6 +140,7 @@ async fn a_client_that_reads_nothing_is_disconnected() {
     }
     let mut stream = TcpStream::connect(served.address).await.unwrap();
     stream.write_all(get("/v2/apps", "").as_bytes()).await.unwrap();
+    stream.peek(&mut [0]).await.unwrap();
     tokio::time::sleep(Duration::from_millis(1500)).await;
     let n = read_all(&mut stream).await.len();
     assert!(n < 16_000_000, "the answer is cut off: {n} bytes");

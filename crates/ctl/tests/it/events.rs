@@ -3,7 +3,6 @@
 use crate::fake::wire::*;
 use crate::fake::{Fake, User, check};
 use serde_json::{Value, json};
-use std::time::Duration;
 
 /// Events as a server sends them.
 fn frames(events: &[(&str, Value)]) -> String {
@@ -62,14 +61,16 @@ async fn events_are_followed_over_the_end_of_a_stream() {
         .once("GET /v3/events?follow=true", 200, frames(&[("4-0-0", event("a", V1))]))
         .once("GET /v3/events?follow=true", 503, json!({ "message": "no leader" }))
         .once("GET /v3/events?follow=true", 200, frames(&[("5-0-0", event("b", V2))]))
+        .once("GET /v3/events?follow=true", 200, frames(&[("6-0-0", event("c", V2))]))
         .on("GET /v3/events?follow=true", 200, "");
-    let user = User { interrupts_after: Some(Duration::from_millis(400)), ..User::default() };
+    let user = User { interrupts_after: Some("  c  x"), ..User::default() };
     check(
         &fake.run_as(&user, "events --follow -q").await,
         "
 -- stdout
 11-21 05:19:52  a  x
 11-21 05:24:40  b  x
+11-21 05:24:40  c  x
 -- stderr
 error: interrupted
 -- exit 130

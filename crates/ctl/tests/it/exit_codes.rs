@@ -630,7 +630,7 @@ error: there is no such token, or it is not good any more
 
 #[tokio::test]
 async fn exit_130_when_the_user_interrupts() {
-    let user = User { interrupts_after: Some(Duration::from_millis(200)), ..User::default() };
+    let user = User { interrupts_after: Some("1/3 healthy"), ..User::default() };
     let fake = updating(vec![deployment("running", 1, 2, &[])]);
     check(&deploy(&fake, &user, WEB, "--wait").await, "
 -- stderr
@@ -681,7 +681,7 @@ async fn a_leaderless_moment_does_not_end_the_watch() {
 async fn a_silent_job_has_a_heartbeat() {
     let user = User {
         heartbeat: Some(Duration::from_millis(20)),
-        interrupts_after: Some(Duration::from_millis(500)),
+        interrupts_after: Some("3 failures\n05:24:52Z  still"),
         ..User::default()
     };
     let reasons = ["/demo/web: 2 to launch; delayed for 12 s more after 3 failures"];

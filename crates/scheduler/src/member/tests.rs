@@ -316,6 +316,24 @@ impl World {
         self.input(message.to, Input::Peer(message));
     }
 
+    /// Delivers until nothing is on its way; how many messages that were.
+    fn deliver_all(&mut self) -> usize {
+        let mut n = 0;
+        while !self.network.is_empty() {
+            self.deliver();
+            n += 1;
+        }
+        n
+    }
+
+    fn member(&self, id: u64) -> &Member<Ledger> {
+        &self.seats[&id].life.as_ref().expect("it runs").0
+    }
+
+    fn leader(&self) -> u64 {
+        (1..=3).find(|it| self.member(*it).status().leading).expect("somebody leads")
+    }
+
     /// Agreement, exactly once, durability.
     fn check(&self) {
         let ledgers: Vec<_> = self.seats.values().filter_map(|it| it.life.as_ref()).collect();
@@ -418,31 +436,41 @@ fn others_hear_what_is_committed_with_what_comes_next() {
     let mut world = World::new(1);
     world.faults = 0;
     (0..3_000).for_each(|_| world.step(false));
-    let deliver_all = |world: &mut World| {
-        let mut n = 0;
-        while !world.network.is_empty() {
-            world.deliver();
-            n += 1;
-        }
-        n
-    };
-    deliver_all(&mut world);
-    let member = |world: &World, id: u64| world.seats[&id].life.as_ref().unwrap().0.applied().index;
-    let leader = (1..=3).find(|it| world.seats[it].life.as_ref().unwrap().0.status().leading).unwrap();
+    world.deliver_all();
+    let member = |world: &World, id: u64| world.member(id).applied().index;
+    let leader = world.leader();
     let write = |bytes: &mut Vec<u8>| -> Result<(), ()> {
         bytes.extend_from_slice(&[9; 8]);
         Ok(())
     };
     world.asked.insert(Ticket(1 << 32), (leader, 0));
     world.input(leader, Input::Submit(Ticket(1 << 32), Payload::new(write).unwrap()));
-    assert_eq!(deliver_all(&mut world), 4, "each of the others is asked, and answers");
+    assert_eq!(world.deliver_all(), 4, "each of the others is asked, and answers");
     let index = world.acknowledged[&(1 << 32)];
     let applied: Vec<_> = (1..=3).filter(|it| member(&world, *it) >= index).collect();
     assert_eq!(applied, [leader]);
     world.now += 100;
     world.input(leader, Input::Tick);
-    deliver_all(&mut world);
+    world.deliver_all();
     assert!((1..=3).all(|it| member(&world, it) >= index), "a heartbeat tells them");
+}
+
+#[test]
+fn an_office_that_everybody_hands_on_comes_to_each_member() {
+    let mut world = World::new(1);
+    world.faults = 0;
+    (0..3_000).for_each(|_| world.step(false));
+    world.deliver_all();
+    world.input(world.leader(), Input::Tick);
+    world.deliver_all();
+    let mut successors = BTreeSet::new();
+    for _ in 0..3 {
+        let leader = world.leader();
+        world.input(leader, Input::Transfer(world.member(leader).next_in_office().unwrap()));
+        world.deliver_all();
+        successors.insert(world.leader());
+    }
+    assert_eq!(successors, BTreeSet::from([1, 2, 3]));
 }
 
 #[test]

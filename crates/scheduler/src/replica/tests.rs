@@ -99,10 +99,17 @@ impl Trio {
     async fn start() -> Self {
         let dirs: Vec<_> = (1..=3).map(|_| tempfile::tempdir().unwrap()).collect();
         let disks = dirs.iter().map(|it| -> Arc<dyn Disk> { Arc::new(Dir::open(it.path()).unwrap()) }).collect();
-        Self { _dirs: dirs, ..Self::start_on(disks, log::Options::default()).await }
+        Self { _dirs: dirs, ..Self::start_on(disks, |_| {}).await }
     }
 
-    async fn start_on(disks: Vec<Arc<dyn Disk>>, log: log::Options) -> Self {
+    /// On disks that can be made full.
+    async fn in_memory(configure: impl Fn(&mut Config)) -> (Self, BTreeMap<u64, Memory>) {
+        let disks: BTreeMap<u64, Memory> = (1..=3).map(|id| (id, Memory::new())).collect();
+        let shared = disks.values().map(|it| -> Arc<dyn Disk> { Arc::new(it.clone()) }).collect();
+        (Self::start_on(shared, configure).await, disks)
+    }
+
+    async fn start_on(disks: Vec<Arc<dyn Disk>>, configure: impl Fn(&mut Config)) -> Self {
         let mut sockets = BTreeMap::new();
         let mut addresses = BTreeMap::new();
         for id in 1..=3 {
@@ -126,7 +133,9 @@ impl Trio {
             let outgoing = Peers::dial(&peers, &starting.inbox());
             let mut config = Config::new(id, vec![1, 2, 3]);
             config.tick = Duration::from_millis(20);
-            config.log = log;
+            // A slow sync is no reason for an election.
+            config.member.election_ticks = (50, 80);
+            configure(&mut config);
             let fatal = |error| panic!("{error}");
             let handle = starting.run(config, disk, Sum::default, outgoing, metrics(), fatal);
             trio.handles.insert(id, handle.unwrap());
@@ -214,9 +223,7 @@ async fn three_replicas_take_commands_anywhere_and_outlive_their_leader() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_without_room_hands_over_to_one_that_has_some() {
-    let disks: BTreeMap<u64, Memory> = (1..=3).map(|id| (id, Memory::new())).collect();
-    let shared = disks.values().map(|it| -> Arc<dyn Disk> { Arc::new(it.clone()) }).collect();
-    let trio = Trio::start_on(shared, log::Options { segment_bytes: 16_384 }).await;
+    let (trio, disks) = Trio::in_memory(|it| it.log.segment_bytes = 16_384).await;
     let full = trio.leader().await;
     disks[&full].set_full(true);
     let mut sum = 0;
@@ -241,6 +248,28 @@ async fn a_leader_without_room_hands_over_to_one_that_has_some() {
     assert!(trio.handles[&full].local() < sum, "it has passed some over");
     disks[&full].set_full(false);
     watch.wait_for(|it| it.view == sum).await.expect("it has not ended, and catches up");
+    trio.handles.values().for_each(Handle::stop);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_without_room_for_a_snapshot_lives_on_and_takes_it_later() {
+    let (trio, disks) = Trio::in_memory(|it| {
+        it.log.segment_bytes = 16_384;
+        (it.member.snapshot_entries, it.member.keep_entries, it.member.snapshot_ticks) = (20, 5, 5);
+    })
+    .await;
+    let leader = trio.leader().await;
+    let full = leader % 3 + 1;
+    disks[&full].set_full(true);
+    // Until it is further behind than the others' logs reach, several times over.
+    while trio.handles[&leader].local() < trio.handles[&full].local() + 200 {
+        let _ = trio.handles[&leader].submit(add(1)).await;
+        // The shortage is noticed on another thread.
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    let sum = trio.handles[&leader].local();
+    disks[&full].set_full(false);
+    trio.handles[&full].watch().wait_for(|it| it.view >= sum).await.expect("it has not ended, and catches up");
     trio.handles.values().for_each(Handle::stop);
 }
 

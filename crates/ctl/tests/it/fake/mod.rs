@@ -191,8 +191,8 @@ pub(crate) struct User {
     pub(crate) dir: PathBuf,
     /// What the environment says.
     pub(crate) vars: Vec<(&'static str, String)>,
-    /// Presses Ctrl-C after so long.
-    pub(crate) interrupts_after: Option<Duration>,
+    /// Presses Ctrl-C when this was printed.
+    pub(crate) interrupts_after: Option<&'static str>,
     /// Presses Ctrl-C when this file is there.
     pub(crate) interrupts_at: Option<PathBuf>,
     /// From one line of a silent job to the next.
@@ -247,7 +247,14 @@ impl User {
 
     fn io(&self, stdout: &Captured, stderr: &Captured) -> Io {
         let interrupted: Pin<Box<dyn Future<Output = ()>>> = match (self.interrupts_after, self.interrupts_at.clone()) {
-            (Some(after), _) => Box::pin(tokio::time::sleep(after)),
+            (Some(words), _) => {
+                let printed = [stdout.clone(), stderr.clone()];
+                Box::pin(async move {
+                    while !printed.iter().any(|it| it.text().contains(words)) {
+                        tokio::time::sleep(Duration::from_millis(5)).await;
+                    }
+                })
+            }
             (None, Some(file)) => Box::pin(async move {
                 while !file.exists() {
                     tokio::time::sleep(Duration::from_millis(5)).await;

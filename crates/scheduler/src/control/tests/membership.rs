@@ -32,7 +32,7 @@ impl Running {
             members: BTreeMap::from([(id, member)]),
             joined,
             data_dir: dir.path().to_owned(),
-            tick: Duration::from_millis(20),
+            tick: Duration::from_millis(100),
             snapshot_entries: 10_000,
             holds_formats: false,
             settings: Settings::default(),
@@ -130,7 +130,9 @@ async fn one_member_goes_on_alone_when_most_are_gone_and_the_others_are_refused(
     let one = Running::start(1, None, new()).await;
     let two = Running::start(2, Some(one.told()), new()).await;
     let three = Running::start(3, Some(one.told()), new()).await;
-    one.voters(&[1, 2, 3]).await;
+    for it in [&one, &two, &three] {
+        it.voters(&[1, 2, 3]).await;
+    }
     let cluster = one.control.local().cluster();
     let mut told = one.told();
     let (left, other) = (three.stop().await, two.stop().await);
@@ -156,6 +158,7 @@ async fn a_cluster_begins_again_from_a_snapshot_with_a_member_that_nobody_knew()
     let one = Running::start(1, None, new()).await;
     let two = Running::start(2, Some(one.told()), new()).await;
     one.voters(&[1, 2]).await;
+    two.voters(&[1, 2]).await;
     let saved = State::clone(&*one.control.view(Freshness::Linearizable).await.unwrap());
     let (cluster, mut told) = (saved.cluster(), one.told());
     let other = two.stop().await;
