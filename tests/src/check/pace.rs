@@ -5,8 +5,8 @@
 use super::{Check, Fact, aim, is_checked, is_resident, n_wanted};
 use crate::sim::machine::Taken;
 use cluster::{
-    App, Command, Condition, Event, Goal, Health, HealthCheck, Instance, InstanceId, NodeStatus, State, StopReason,
-    Version,
+    App, Command, Condition, Event, Goal, Health, HealthCheck, Instance, InstanceId, NodeStatus, State, Step,
+    StopReason, Version,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -152,7 +152,12 @@ impl Pace {
             return Err(format!("{}: {launched} were launched, {wanted} are there of {n} wanted", app.id));
         }
         let is_there = |state: &State, it: &Instance| !has_ended(it) && !is_lost(state, it);
+        // A deployment that the same plan has given up first replaces nothing any more: what is missing is launched.
+        let expires = |it: &Step| matches!(it, Step::Expire { deployment, .. } if Some(*deployment) == app.deployment);
+        let is_given_up = matches!(&taken.entry.command, Command::Execute { steps } if steps.iter().any(expires))
+            && taken.after.app(&app.id).is_some_and(|it| it.deployment.is_none());
         let replaces = app.deployment.is_some()
+            && !is_given_up
             && app.held.is_none()
             && taken
                 .after
