@@ -20,7 +20,7 @@ use crate::state::State;
 /// | 5 | environments; names of services in definitions; jobs; releases |
 /// | 6 | nodes whose clocks are wrong; what comparisons of builds have shown; how many environments somebody may have, and that they sleep |
 /// | 7 | jobs stay one instance when their group is scaled |
-/// | 8 | what orphans take of their nodes |
+/// | 8 | what orphans take of their nodes; apps shun nodes on which they never became healthy |
 pub const LEVEL: u32 = 8;
 
 /// From which level on the members are in the state.
@@ -88,6 +88,9 @@ pub(crate) const RESTS: u32 = 6;
 
 /// From which level on it is booked what orphans take.
 pub const FOOTPRINTS: u32 = 8;
+
+/// From which level on an app shuns the node of an instance that never became healthy.
+pub(crate) const NEVER_HEALTHY: u32 = 8;
 
 impl Command {
     /// From which level on it may be written. What members say of their own levels every program reads that has any.

@@ -2,6 +2,7 @@
 
 use super::Changing;
 use crate::event::Event;
+use crate::level::NEVER_HEALTHY;
 use crate::model::{App, Cause, Condition, Instance, InstanceId, Node, NodeId, Reservation, Trouble, Trust, WITNESSES};
 use std::sync::Arc;
 
@@ -27,6 +28,16 @@ impl Changing<'_> {
         let is_unused = |it: &InstanceId| self.state.reservations.get(it).is_some_and(|it| it.unused);
         if let Some(place) = instance.reservation.filter(|it| cause != Cause::Time && is_unused(it)) {
             self.doom(place);
+        }
+    }
+
+    /// An instance has failed its health checks. If it never passed one of them that may be the node's doing, such as a
+    /// broken network for containers; and its own node, which has room again, is where its successor would go, for ever.
+    pub(super) fn learn_of_ill_health(&mut self, instance: &Instance) {
+        if self.state.level() >= NEVER_HEALTHY && instance.checks.iter().any(|it| it.first_success.is_none()) {
+            // The successor may have to wait for its end.
+            let ended = self.now().plus_ms(self.state.assignment(instance).kill_grace_ms);
+            self.change_app(&instance.app, |app| app.shunned.never_served(&instance.node, instance.run, ended));
         }
     }
 

@@ -104,6 +104,9 @@ impl Changing<'_> {
             self.event(Event::InstanceReady { instance: Arc::clone(&instance) });
         }
         if before.health != instance.health {
+            if instance.health == Health::Failed && instance.is_wanted() {
+                self.learn_of_ill_health(&instance);
+            }
             self.event(Event::HealthChanged { instance, before: before.health });
         }
     }

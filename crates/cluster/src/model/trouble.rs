@@ -191,11 +191,11 @@ pub struct Shunned {
     pub at: Moment,
     /// Other nodes are preferred till then.
     pub until: Moment,
-    /// It has borne witness against the node since.
+    /// It has borne witness against the node since, or has none to bear.
     pub told: bool,
 }
 
-/// The nodes that an app could not be started on.
+/// The nodes that an app could not be started on, or never became healthy on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShunnedNodes(pub OrdMap<NodeId, Shunned>);
 
@@ -228,6 +228,15 @@ impl ShunnedNodes {
         while self.0.len() > REMEMBERED_NODES {
             let Some(oldest) = self.0.iter().min_by_key(|(_, it)| it.at).map(|(it, _)| it.clone()) else { return };
             self.0.remove(&oldest);
+        }
+    }
+
+    /// The app started on a node, and never became healthy there. That bears no witness against the node: a bad version
+    /// starts elsewhere too.
+    pub(crate) fn never_served(&mut self, node: &NodeId, run: Version, at: Moment) {
+        self.failed(node, run, at);
+        if let Some(it) = self.0.get_mut(node) {
+            it.told = true;
         }
     }
 

@@ -60,6 +60,28 @@ fn an_app_that_waits_for_long_after_a_failure_does_not_come_to_the_same_node_aga
 }
 
 #[test]
+fn who_never_became_healthy_is_replaced_on_another_node_and_his_own_is_not_blamed() {
+    let (never, once) = (None, Some(Timestamp(1)));
+    for (level, first_success, n_there) in [(level::LEVEL, never, 0), (level::LEVEL, once, 1), (7, never, 1)] {
+        let mut cluster = Cluster::with_nodes(3);
+        cluster.ask(Command::Raise { level }).unwrap();
+        for name in ["/a", "/b", "/c"] {
+            cluster.put(app(name, 3)).unwrap();
+            let ill = cluster.state.instances().find(|it| it.app == id(name) && it.node.as_str() == "n1").unwrap().id;
+            let checks = vec![CheckResult { first_success, ..CheckResult::default() }];
+            cluster
+                .see(ill, Seen::Running { ip: None, health: Health::Failed, checks, readiness: Readiness::default() });
+            cluster.settle();
+            cluster.wait(5_000);
+            cluster.settle();
+            assert_eq!(cluster.picture(name), "3 new healthy");
+            assert_eq!(on(&cluster, name, "n1"), n_there, "{name} at level {level}, healthy at {first_success:?}");
+        }
+        assert_eq!(cluster.state.node(&NodeId::new("n1")).unwrap().trouble, None);
+    }
+}
+
+#[test]
 fn a_node_on_which_nothing_starts_rests_and_is_tried_with_one_instance() {
     let mut cluster = Cluster::with_nodes(3);
     for app_name in ["/a", "/b", "/c"] {
