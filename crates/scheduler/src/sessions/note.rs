@@ -66,7 +66,8 @@ impl Sessions {
         }
     }
 
-    /// An instance that was replaced while its node was lost may go when others serve, or fewer shall.
+    /// An instance that was replaced while its node was lost may go when others serve, or fewer shall, or when
+    /// its successors are gone and the next ones need its room.
     fn may_end(&mut self, state: &State, event: &Event) {
         let mut tell = |app: &AppId| state.returned(app).for_each(|it| self.changed(it));
         match event {
@@ -74,7 +75,9 @@ impl Sessions {
             Event::DeploymentStarted { deployment } => deployment.changes.keys().for_each(tell),
             Event::InstanceChanged { instance }
             | Event::InstanceReady { instance }
+            | Event::InstanceStopping { instance }
             | Event::HealthChanged { instance, .. } => tell(&instance.app),
+            Event::NodeChanged { node } if node.is_lost() => state.instances_on(node).for_each(|it| tell(&it.app)),
             _ => {}
         }
     }
