@@ -242,10 +242,14 @@ impl World {
             return;
         }
         let reading = life.member.reading();
+        let stands_still = self.seats[&id].paused_until > self.now;
         for other in self.all_members().filter(|it| *it != id) {
             let places = (Place::Member(id), Place::Member(other));
             for at in self.network.arrivals(places.0, places.1, self.now, &self.options, &mut self.rng) {
-                self.at(at, Event::Peer { to: other, input: Box::new(Input::Clock(id, reading)) });
+                // Who stands still tells nothing. It is drawn all the same: seeds keep their stories.
+                if !stands_still {
+                    self.at(at, Event::Peer { to: other, input: Box::new(Input::Clock(id, reading)) });
+                }
             }
         }
     }

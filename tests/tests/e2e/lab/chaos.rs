@@ -7,7 +7,7 @@
 
 use super::faults::{Dice, Fault};
 use super::witness::Witness;
-use super::{Ends, Lab, N, named, web};
+use super::{Ends, Lab, N, named, named_as, web};
 use crate::harness::app::with;
 use crate::harness::cluster::{Cluster, text};
 use crate::harness::wait::{figure, timed};
@@ -166,10 +166,18 @@ impl Visitor {
             let one = named.iter().nth(dice.roll(named.len().max(1) as u64) as usize);
             let address = one.and_then(|(host, port)| format!("{host}:{port}").parse().ok());
             match address.map(|it| http::get(it, "/env")) {
-                Some(Ok(answer)) if answer.status == 200 => {
-                    let who = answer.json();
-                    assert_eq!(text(&who["MARATHON_APP_ID"]), app, "another one answers at {one:?}");
+                Some(Ok(answer)) if answer.status == 200 && answer.json()["MARATHON_APP_ID"] == *app => {
                     self.answered.fetch_add(1, Ordering::Relaxed);
+                }
+                Some(Ok(answer)) if answer.status == 200 => {
+                    // A Consul that starts tells of the past while it replays its log. What it has now is ours to answer for.
+                    let now = (1..=N).find_map(|it| named_as(it, app, "consistent").ok()).unwrap_or_default();
+                    assert!(
+                        one.is_none_or(|it| !now.contains(it)),
+                        "another one than {app} answers at {one:?}: {answer}"
+                    );
+                    figure("a stale answer of Consul led to another app", format!("{app} at {one:?}"));
+                    self.in_vain.fetch_add(1, Ordering::Relaxed);
                 }
                 _ => _ = self.in_vain.fetch_add(1, Ordering::Relaxed),
             }

@@ -74,9 +74,14 @@ fn does(verb: &str) -> String {
 
 /// What a machine's Consul names to whoever asks for an app by DNS: what stands in the catalog on nodes that live.
 fn named(n: u64, app: &str) -> Result<Served, String> {
-    let service: Vec<&str> = app.trim_start_matches('/').rsplit('/').collect();
     // As DNS has it: each Consul answers with what it knows, whoever leads.
-    let path = format!("/v1/health/service/{}?passing&stale", service.join("-"));
+    named_as(n, app, "stale")
+}
+
+/// The same in one of Consul's consistency modes.
+fn named_as(n: u64, app: &str, mode: &str) -> Result<Served, String> {
+    let service: Vec<&str> = app.trim_start_matches('/').rsplit('/').collect();
+    let path = format!("/v1/health/service/{}?passing&{mode}", service.join("-"));
     let answer = http::get(address(n, 8500), &path).map_err(|it| it.to_string())?;
     let entry = |it: &Value| {
         (text(&it["Service"]["Address"]).to_owned(), it["Service"]["Port"].as_u64().unwrap_or_default() as u16)
