@@ -36,7 +36,7 @@ impl Changing<'_> {
     pub(super) fn learn_of_ill_health(&mut self, instance: &Instance) {
         if self.state.level() >= NEVER_HEALTHY && instance.checks.iter().any(|it| it.first_success.is_none()) {
             // The successor may have to wait for its end.
-            let ended = self.now().plus_ms(self.state.assignment(instance).kill_grace_ms);
+            let ended = self.now().plus_ms(self.state.kill_grace_ms(instance));
             self.change_app(&instance.app, |app| app.shunned.never_served(&instance.node, instance.run, ended));
         }
     }

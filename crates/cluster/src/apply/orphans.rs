@@ -39,7 +39,13 @@ impl State {
         };
         // An agent that is told to end one speaks of it no more, until it is removed: it has its ports for so long.
         let ending = node.orphans.iter().filter(|(_, it)| it.doomed && it.footprint.is_some());
-        ending.map(|(id, it)| (*id, it.clone())).chain(found.map(orphan)).collect()
+        let mut res: OrdMap<InstanceId, Orphan> = ending.map(|(id, it)| (*id, it.clone())).collect();
+        for (id, orphan) in found.map(orphan) {
+            if res.len() < MAX_ORPHANS || res.contains_key(&id) {
+                res.insert(id, orphan);
+            }
+        }
+        res
     }
 
     /// Which of these have no node in the cluster any more.

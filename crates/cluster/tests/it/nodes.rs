@@ -299,3 +299,16 @@ fn an_orphan_that_is_told_to_end_has_its_port_until_it_is_removed() {
     cluster.ask(Command::Report { node: name("n1"), observations: vec![seen], destroyed: Vec::new() }).unwrap();
     assert_eq!(cluster.wanted("/web").len(), 1);
 }
+
+#[test]
+fn orphans_that_end_count_among_those_that_are_remembered() {
+    let mut cluster = Cluster::with_nodes(1);
+    let ending = heavy(100).instance;
+    find(&mut cluster, "n1", &[heavy(100)]).unwrap();
+    cluster.ask(Command::RemoveOrphans { instances: vec![ending] }).unwrap();
+    let many: Vec<_> = (0..2_000).map(|n| stranger(InstanceId::derive(ClusterId(1), 8_000, n), "n1", None)).collect();
+    find(&mut cluster, "n1", &many).unwrap();
+    let known = orphans(&cluster, "n1");
+    assert_eq!(known.len(), cluster::apply::MAX_ORPHANS);
+    assert!(known.contains(&(ending, Forgotten, true)));
+}
