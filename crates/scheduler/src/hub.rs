@@ -392,7 +392,7 @@ async fn send(sender: &mut Sender<Stream>, message: &ToAgent) -> Result<(), Erro
 }
 
 /// Passes everything on between an agent and the leader, until either side ends, or this member hears of another
-/// leader.
+/// leader: also while it still dials, for agents ask to be passed on to a leader who has just died.
 #[expect(clippy::too_many_arguments, reason = "both ends, and who is to be told")]
 async fn relay(
     hub: &Hub,
@@ -404,13 +404,13 @@ async fn relay(
     mut to_agent: Sender<Stream>,
     mut from_agent: Ear<'_>,
 ) -> Result<(), Error> {
-    let dialled = timeout(RELAY_WITHIN, dial(hub, to, &hello, protocol, agent)).await.unwrap_or(Err(Error::Closed));
-    let Ok((mut to_leader, mut from_leader)) = dialled else {
-        // It knows already that this one leads, and cannot reach it either.
-        return send(&mut to_agent, &ToAgent::Elsewhere { leader: None }).await;
-    };
-    tracing::debug!(leader = to, "passing an agent on");
-    let farewell = {
+    let passing = async {
+        let dialled = timeout(RELAY_WITHIN, dial(hub, to, &hello, protocol, agent)).await;
+        let Ok(Ok((mut to_leader, mut from_leader))) = dialled else {
+            // It knows already that this one leads, and cannot reach it either.
+            return send(&mut to_agent, &ToAgent::Elsewhere { leader: None }).await;
+        };
+        tracing::debug!(leader = to, "passing an agent on");
         let welcomed = from_agent.welcomed;
         let up = async {
             loop {
@@ -429,20 +429,23 @@ async fn relay(
                 timeout(SEND_WITHIN, to_agent.send_encoded(frame)).await.unwrap_or(Err(Error::Closed))?;
             }
         };
-        let over = async {
-            loop {
-                match hub.sessions(|it| it.next(link)) {
-                    Some(Letter::Say(farewell)) => return Some(farewell),
-                    Some(Letter::End) => return None,
-                    _ => woken.notified().await,
-                }
-            }
-        };
         tokio::select! {
-            ended = up => return ended,
-            ended = down => return ended,
-            farewell = over => farewell,
+            ended = up => ended,
+            ended = down => ended,
         }
+    };
+    let over = async {
+        loop {
+            match hub.sessions(|it| it.next(link)) {
+                Some(Letter::Say(farewell)) => return Some(farewell),
+                Some(Letter::End) => return None,
+                _ => woken.notified().await,
+            }
+        }
+    };
+    let farewell = tokio::select! {
+        ended = passing => return ended,
+        farewell = over => farewell,
     };
     match farewell {
         Some(farewell) => send(&mut to_agent, &farewell).await,

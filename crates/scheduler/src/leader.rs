@@ -257,10 +257,10 @@ mod tests {
     #[test]
     fn what_is_on_the_machine_of_the_leader_before_has_been_silent_for_as_long() {
         let state = cluster_of(3);
-        let lost_at = |link: &str| {
+        let lost_at = |link: &str, silent_ms: u64| {
             let mut leader =
                 Leader::new(&state, Beginning::default(), Settings::default(), 1_600, (Timestamp(0), Moment(0)));
-            leader.suspect(&state, link, 1_100, Timestamp(0));
+            leader.suspect(&state, link, silent_ms, Timestamp(0));
             (50..12_000).step_by(50).find(|clock| {
                 for node in state.nodes().skip(1) {
                     leader.hear(node.id().clone(), Timestamp(*clock));
@@ -270,8 +270,9 @@ mod tests {
             })
         };
         let address = &state.nodes().next().expect("three").description.address;
-        assert_eq!(lost_at(&format!("{address}:4800")), Some(4_250), "the time to find a leader");
-        assert_eq!(lost_at("elsewhere:4800"), Some(10_000));
+        assert_eq!(lost_at(&format!("{address}:4800"), 1_100), Some(3_900), "the rest of its time");
+        assert_eq!(lost_at(&format!("{address}:4800"), 4_000), Some(3_000), "the time to find a leader");
+        assert_eq!(lost_at("elsewhere:4800", 1_100), Some(10_000));
     }
 
     #[test]

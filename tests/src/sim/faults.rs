@@ -246,7 +246,8 @@ impl Options {
                 // Of more none would be given up at once.
                 (self.n_agents, self.sick_node) = (3, None);
                 self.loss_after_ms = 2_000;
-                self.crash_ms = 4_000;
+                // A leader that is cut off falls silent; one that crashes hangs up, which needs no patience.
+                (self.partition_ms, self.crash_ms, self.pause_ms, self.silence_ms) = (6_000, 0, 0, 0);
                 self.loss = 0;
             }
             Mutant::WelcomesCopies => {

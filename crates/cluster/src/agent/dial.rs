@@ -29,9 +29,11 @@ pub struct Dialer {
     turn: usize,
     /// Who comes next, out of turn.
     next: Option<Call>,
-    /// Who was not there just now: nothing came any more over their lines, or they could not be reached. Until another
-    /// line stands.
+    /// Who was not there just now: nothing came any more over their lines, or they could not be reached. Until they
+    /// answer, or another line stands.
     silent: BTreeSet<String>,
+    /// The last one who was asked answered, and knew of no leader.
+    awaits_election: bool,
     failures: u32,
     pace: Pace,
     random: u64,
@@ -85,6 +87,7 @@ impl Dialer {
             turn: 0,
             next: None,
             silent: BTreeSet::new(),
+            awaits_election: false,
             failures: 0,
             pace,
             random: seed | 1,
@@ -146,6 +149,8 @@ impl Dialer {
 
     /// Takes note of how an attempt ended; returns the pause before the next one, milliseconds.
     pub fn ended(&mut self, call: &Call, ended: Ended) -> u64 {
+        let awaited_election = std::mem::replace(&mut self.awaits_election, ended == Ended::Elsewhere(None));
+        self.silent.remove(&call.server);
         match ended {
             Ended::Served(leader) => {
                 (self.failures, self.silent) = (0, BTreeSet::new());
@@ -153,7 +158,7 @@ impl Dialer {
                 return self.some_of(AGAIN_MS);
             }
             Ended::Silent => {
-                self.failures = 0;
+                (self.failures, self.silent) = (0, BTreeSet::new());
                 // The leader that it stood in for may be there again, and one that stands in for others be worse off than
                 // this agent.
                 let stood_in_for = call.instead_of.clone();
@@ -178,9 +183,13 @@ impl Dialer {
                     self.next = Some(Call { server: follower.clone(), instead_of, named_by: None });
                     return 0;
                 }
+                // One pause is enough between two who answer.
+                if awaited_election {
+                    return 0;
+                }
             }
             // It was named by one who was told so, and names another: they do not know yet. Or it cannot pass on.
-            Ended::Elsewhere(Some(_)) if call.named_by.is_some() || call.instead_of.is_some() => {}
+            Ended::Elsewhere(Some(leader)) if call.named_by.is_some() || call.instead_of.as_ref() == Some(&leader) => {}
             Ended::Elsewhere(Some(leader)) if self.silent.remove(&leader) => {
                 self.next = Some(Call { server: call.server.clone(), instead_of: Some(leader), named_by: None });
                 return 0;
@@ -291,6 +300,41 @@ mod tests {
         let (calls, took_ms) = find(&mut dialer, &["c"], "a");
         assert!(took_ms <= dialer.pace().connect_ms + AGAIN_MS, "{took_ms} ms: {calls:?}");
         assert_eq!(calls.last().map(|it| (&*it.server, it.instead_of.as_deref())), Some(("c", Some("a"))));
+    }
+
+    #[test]
+    fn the_successor_of_a_dead_leader_is_found_soon_and_without_a_detour() {
+        let pace = Pace::of(4_000);
+        for (seed, elected_ms) in (0..).zip((0..8_000).step_by(7)) {
+            let mut dialer = Dialer::new(["a", "b", "c"].map(str::to_owned).to_vec(), seed);
+            dialer.keep_pace(pace);
+            // The successor was away when the line to the leader began, long ago.
+            let (calls, _) = find(&mut dialer, &["a", "c"], "a");
+            let mut now_ms = dialer.ended(calls.last().expect("one that led somewhere"), Ended::Silent);
+            loop {
+                let call = dialer.call();
+                assert_eq!(call.instead_of, None, "seed {seed}");
+                let ended = match call.server.as_str() {
+                    "a" => Ended::Unreachable,
+                    _ if now_ms < elected_ms => Ended::Elsewhere(None),
+                    "b" => break,
+                    _ => Ended::Elsewhere(Some("b".to_owned())),
+                };
+                now_ms += if ended == Ended::Unreachable { pace.connect_ms } else { 0 };
+                now_ms += dialer.ended(&call, ended);
+            }
+            assert!(now_ms - elected_ms <= pace.pause_max_ms + pace.connect_ms, "at {now_ms} for {elected_ms}");
+        }
+    }
+
+    #[test]
+    fn who_was_to_pass_a_session_on_and_names_another_leader_is_followed_at_once() {
+        let mut dialer = dialer();
+        let (calls, _) = find(&mut dialer, &["b", "c"], "a");
+        let relayed = calls.last().expect("one that led somewhere");
+        assert!(dialer.clone().ended(relayed, Ended::Elsewhere(Some("a".to_owned()))) > 0, "it cannot pass on");
+        assert_eq!(dialer.ended(relayed, Ended::Elsewhere(Some("x".to_owned()))), 0);
+        assert_eq!(dialer.call().server, "x");
     }
 
     #[test]

@@ -50,12 +50,14 @@ impl Pace {
     /// answering for at most `step_down_ms`.
     pub const fn find_ms(&self, step_down_ms: u64) -> u64 {
         let noticed = if self.patience_ms > step_down_ms { self.patience_ms } else { step_down_ms };
-        noticed + self.seek_ms()
+        // Where it cannot reach the leader itself, that takes it one attempt more.
+        noticed + self.seek_ms() + self.connect_ms
     }
 
-    /// So long an agent that has noticed takes to find a leader that is there, milliseconds.
+    /// So long an agent that has noticed takes to find a leader that it can reach, past one member who is dead,
+    /// milliseconds.
     pub const fn seek_ms(&self) -> u64 {
-        self.pause_max_ms + 2 * self.connect_ms + SLACK_MS
+        self.pause_max_ms + self.connect_ms + SLACK_MS
     }
 }
 
