@@ -2,7 +2,7 @@
 
 use super::{Check, Fact};
 use crate::sim::machine::Taken;
-use cluster::{AppId, Command, Condition, Event, InstanceId};
+use cluster::{AppId, Command, Condition, Event, Goal, InstanceId, StopReason};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What is known of each app's failures.
@@ -37,16 +37,21 @@ impl Check for Haste {
         match &taken.entry.command {
             Command::Report { observations, .. } => observations.iter().for_each(|it| self.note(taken, it.instance)),
             Command::Execute { .. } => {
-                let mut launched = BTreeSet::new();
+                let (mut launched, mut stopped) = (BTreeSet::new(), Vec::new());
                 for event in taken.result.iter().flat_map(|it| &it.events) {
                     match event {
                         Event::InstanceLaunched { instance } => drop(launched.insert(&instance.app)),
+                        Event::InstanceStopping { instance } => stopped.push(instance.id),
                         // What is rolled back to has not failed.
                         Event::DeploymentEnded { .. } | Event::DeploymentStarted { .. } => self.begin_anew(taken),
                         _ => {}
                     }
                 }
                 launched.into_iter().try_for_each(|app| self.launched(taken, app))?;
+                // A plan does not wait for what it finds out itself.
+                for it in stopped {
+                    self.note(taken, it);
+                }
             }
             // Whoever changes something may want to see it at once.
             it if it.is_a_users() => self.begin_anew(taken),
@@ -66,7 +71,8 @@ impl Haste {
         let Some(app) = taken.before.app(&after.app).filter(|it| it.current.run == after.run) else { return };
         let has_ended = |it: &Condition| matches!(it, Condition::Ended(_));
         let is_failure = matches!(&after.condition, Condition::Ended(end) if end.kind.is_failure());
-        let has_failed = is_failure && !has_ended(&before.condition) && before.is_wanted();
+        let is_given_up = matches!(after.goal, Goal::Stop(StopReason::Stuck | StopReason::Unhealthy));
+        let has_failed = (is_failure || is_given_up) && !has_ended(&before.condition) && before.is_wanted();
         if !has_failed {
             return;
         }
