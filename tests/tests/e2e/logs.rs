@@ -169,6 +169,7 @@ fn the_lines_of_an_instance_that_ended_an_hour_ago_are_found_and_those_of_yester
     });
 
     world.goes_on_later("1h");
+    world.has_nodes(2);
     eventually("both nodes tell", seconds(20), || {
         let found = text(&cluster, &format!("app={APP}&grep=long-ago"));
         if found.lines().count() == 2 { Ok(()) } else { Err(found) }
@@ -180,6 +181,7 @@ fn the_lines_of_an_instance_that_ended_an_hour_ago_are_found_and_those_of_yester
     assert_eq!(text(&cluster, &format!("app={APP}&grep=long-ago&download=plain")).lines().count(), 2);
 
     world.goes_on_later("25h");
+    world.has_nodes(2);
     eventually("what is a day old is gone", seconds(60), || {
         let left = text(&cluster, &format!("app={APP}"));
         if left.is_empty() { Ok(()) } else { Err(left) }

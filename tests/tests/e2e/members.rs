@@ -176,6 +176,42 @@ fn a_forgotten_node_s_certificate_is_worth_nothing_until_it_is_invited_again() {
 }
 
 #[test]
+fn certificates_are_renewed_in_time_and_those_that_ran_out_cost_no_container() {
+    if !have(&[Tool::Docker, Tool::Faketime]) {
+        return;
+    }
+    let mut world = World::<3>::start();
+    world.agent("node-1", "node-1", "");
+    world.has_nodes(1);
+    let cluster = world.members[0].cluster;
+    cluster.deploy(&web("/web", 2));
+    let containers = docker::running(&world.id);
+
+    // They are good for 30 days: on the fortieth only who has renewed his on the twentieth is let in.
+    for (n, day) in (1..).zip(["20d", "40d"]) {
+        world.goes_on_later(day);
+        eventually("the agent renews its certificate", seconds(40), || {
+            let said = world.agents[0].said();
+            if said.matches("the certificate is renewed").count() == n { Ok(()) } else { Err(said) }
+        });
+    }
+
+    world.goes_on_later("80d");
+    eventually("members whose certificates ran out elect a leader, who hears no agent", seconds(60), || {
+        let nodes = http::get(cluster.http, "/v3/nodes").map_err(|it| it.to_string())?;
+        if nodes.json()["nodes"][0]["status"] == "lost" { Ok(()) } else { Err(nodes.to_string()) }
+    });
+    eventually("the agent says what to do", seconds(20), || {
+        let said = world.agents[0].said();
+        if said.contains("not good any more") && said.contains("invite agent --node-id ") { Ok(()) } else { Err(said) }
+    });
+    world.invite_again(0);
+    world.has_nodes(1);
+    cluster.settled("/web", 2);
+    assert_eq!(docker::running(&world.id), containers);
+}
+
+#[test]
 fn an_agent_finds_members_that_came_after_its_configuration_was_written() {
     if !have(&[Tool::Docker]) {
         return;

@@ -29,6 +29,8 @@ pub(crate) struct World<const N: usize> {
     links: [u16; N],
     /// What processes are started from now on.
     program: PathBuf,
+    /// The wall clock that they see.
+    clock: Clock,
     pub(crate) id: String,
     pub(crate) scratch: Scratch,
 }
@@ -57,7 +59,7 @@ impl<const N: usize> World<N> {
 
     fn of(program: PathBuf, host: IpAddr, sections: &str) -> Self {
         docker::images();
-        let scratch = Scratch::new();
+        let (scratch, clock) = (Scratch::new(), Clock::Right);
         let (https, links): ([u16; N], [u16; N]) = (free_ports(), free_ports());
         let mut list = String::new();
         for (n, (http, link)) in https.iter().zip(links).enumerate() {
@@ -76,13 +78,18 @@ impl<const N: usize> World<N> {
             let config = scratch.write(&format!("member-{id}.toml"), config).display().to_string();
             let cluster = Cluster { http: SocketAddr::from((host, http)) };
             if id == 1 {
-                does(&["server", "init", "--data-dir", &data.display().to_string()]).expect("a cluster is founded");
+                does(clock, &["server", "init", "--data-dir", &data.display().to_string()])
+                    .expect("a cluster is founded");
             } else {
-                joins(&scratch.path("member-1"), links[0], &["member", "--id", &id.to_string()], &data);
+                joins(clock, &scratch.path("member-1"), links[0], &["member", "--id", &id.to_string()], &data);
             }
-            Member { process: launch(&program, &scratch, &format!("member-{id}"), "server", &config), cluster, config }
+            Member {
+                process: launch(clock, &program, &scratch, &format!("member-{id}"), "server", &config),
+                cluster,
+                config,
+            }
         });
-        Self { members, agents: Vec::new(), agents_by: Vec::new(), links, program, id: String::new(), scratch }
+        Self { members, agents: Vec::new(), agents_by: Vec::new(), links, program, clock, id: String::new(), scratch }
     }
 
     /// Starts an agent on this machine's engine, with ports of its own and with further settings.
@@ -91,7 +98,7 @@ impl<const N: usize> World<N> {
         let (first, last) = port_range();
         let dir = self.scratch.path(name);
         if !dir.join("identity").exists() {
-            joins(&self.scratch.path("member-1"), self.links[0], &["agent"], &dir);
+            joins(self.clock, &self.scratch.path("member-1"), self.links[0], &["agent"], &dir);
         }
         let (data_dir, servers) = (dir.display().to_string(), servers.join(", "));
         // However full the disk is on which this is tried; an earlier program does not look.
@@ -105,7 +112,7 @@ impl<const N: usize> World<N> {
              ports = {{ first = {first}, last = {last} }}\n{docker}{settings}\n"
         );
         let config = self.scratch.write(&format!("{name}.toml"), config).display().to_string();
-        self.agents.push(launch(&self.program, &self.scratch, name, "agent", &config));
+        self.agents.push(self.launch(name, "agent", &config));
         self.agents_by.push((name.to_owned(), config));
     }
 
@@ -157,34 +164,20 @@ impl<const N: usize> World<N> {
     }
 
     /// Starts all processes anew, with wall clocks that are ahead by so much, such as `1h`. The engine's is as it was.
-    pub(crate) fn goes_on_later(&mut self, by: &str) {
-        let library = Tool::Faketime.path();
-        let vars = [
-            format!("LD_PRELOAD={}", library.display()),
-            format!("FAKETIME=+{by}"),
-            "FAKETIME_DONT_FAKE_MONOTONIC=1".to_owned(),
-            ekiden().display().to_string(),
-        ];
-        let later = |name: &str, role: &str, config: &str| {
-            let args: Vec<&str> = vars.iter().map(String::as_str).chain([role, "--config", config]).collect();
-            let log = self.scratch.path(&format!("{name}-later.log"));
-            Process::start(&format!("ekiden {role} {name}, later"), "/usr/bin/env".as_ref(), &args, &log)
-        };
-        for (process, (name, config)) in self.agents.iter_mut().zip(&self.agents_by) {
-            process.kill_hard();
-            *process = later(name, "agent", config);
+    pub(crate) fn goes_on_later(&mut self, by: &'static str) {
+        self.clock = Clock::Ahead(by);
+        self.agents.iter_mut().for_each(Process::kill_hard);
+        self.members.iter_mut().for_each(|it| it.process.kill_hard());
+        for n in 0..N {
+            self.members[n].process = self.launch(&format!("member-{}", n + 1), "server", &self.members[n].config);
         }
-        for (n, member) in self.members.iter_mut().enumerate() {
-            member.process.kill_hard();
-            member.process = later(&format!("member-{}", n + 1), "server", &member.config);
-        }
-        self.has_nodes(self.agents.len());
+        self.agents = self.agents_by.iter().map(|(name, config)| self.launch(name, "agent", config)).collect();
     }
 
     /// One more member, which joins while the cluster runs.
     pub(crate) fn another_member(&self, name: &str) -> (Process, Cluster) {
         let ([http, link], data) = (free_ports(), self.scratch.path(name));
-        joins(&self.scratch.path("member-1"), self.links[0], &["member"], &data);
+        joins(self.clock, &self.scratch.path("member-1"), self.links[0], &["member"], &data);
         let config = format!(
             "data_dir = \"{}\"\nlisten = \"127.0.0.1:{http}\"\nlink_listen = \"127.0.0.1:{link}\"\n\
              node_loss_after = \"4s\"\n[settings]\nmin_live = \"0s\"\n",
@@ -192,21 +185,21 @@ impl<const N: usize> World<N> {
         );
         let config = self.scratch.write(&format!("{name}.toml"), config).display().to_string();
         let cluster = Cluster { http: SocketAddr::from(([127, 0, 0, 1], http)) };
-        (launch(&self.program, &self.scratch, name, "server", &config), cluster)
+        (self.launch(name, "server", &config), cluster)
     }
 
     /// Kills an agent and starts it anew.
     pub(crate) fn restart_agent(&mut self, n: usize) {
         let (name, config) = &self.agents_by[n];
         self.agents[n].kill_hard();
-        self.agents[n] = launch(&self.program, &self.scratch, name, "agent", config);
+        self.agents[n] = self.launch(name, "agent", config);
     }
 
     /// Has an agent's machine join anew, as the node that it is, and starts the agent anew.
     pub(crate) fn invite_again(&mut self, n: usize) {
         let dir = self.scratch.path(&self.agents_by[n].0);
         let node_id = std::fs::read_to_string(dir.join("id")).expect("it was a node");
-        joins(&self.scratch.path("member-1"), self.links[0], &["agent", "--node-id", node_id.trim()], &dir);
+        joins(self.clock, &self.scratch.path("member-1"), self.links[0], &["agent", "--node-id", node_id.trim()], &dir);
         self.restart_agent(n);
     }
 
@@ -244,10 +237,10 @@ impl<const N: usize> World<N> {
         std::fs::create_dir(&data_dir).expect("a new disk");
         let dir = data_dir.display().to_string();
         let restore = ["server", "restore", &snapshot.display().to_string(), "--data-dir", &dir];
-        let refused = does(&restore).expect_err("the keys are not there");
+        let refused = does(self.clock, &restore).expect_err("the keys are not there");
         assert!(refused.contains("nothing was restored") && refused.contains("tar -C"), "{refused}");
         says("tar", &["-C", &dir, "-xf", &keys]);
-        does(&restore).expect("the cluster is restored");
+        does(self.clock, &restore).expect("the cluster is restored");
         // The list of those who founded it is out of date, and so is the number.
         let config = std::fs::read_to_string(&self.members[0].config).expect("its configuration");
         let config = config.replace("\nid = 1\n", "\n").split("\n[[members]]").next().unwrap_or_default().to_owned();
@@ -257,7 +250,7 @@ impl<const N: usize> World<N> {
 
     pub(crate) fn start_again(&mut self, n: usize) {
         let name = format!("member-{}", n + 1);
-        let process = launch(&self.program, &self.scratch, &name, "server", &self.members[n].config);
+        let process = self.launch(&name, "server", &self.members[n].config);
         self.members[n].process = process;
         let cluster = self.members[n].cluster;
         eventually("the member answers", seconds(20), || match http::get(cluster.http, "/v2/info") {
@@ -266,29 +259,52 @@ impl<const N: usize> World<N> {
             Err(error) => Err(error.to_string()),
         });
     }
+
+    fn launch(&self, name: &str, role: &str, config: &str) -> Process {
+        launch(self.clock, &self.program, &self.scratch, name, role, config)
+    }
+}
+
+/// A wall clock.
+#[derive(Clone, Copy)]
+enum Clock {
+    Right,
+    /// By so much, as libfaketime writes it: `1h`, `20d`.
+    Ahead(&'static str),
+}
+
+impl Clock {
+    /// Has `start` start a program that sees it.
+    fn shown_to<T>(self, program: &Path, args: &[&str], start: impl FnOnce(&Path, &[&str]) -> T) -> T {
+        let Self::Ahead(by) = self else { return start(program, args) };
+        let (library, by) = (format!("LD_PRELOAD={}", Tool::Faketime.path().display()), format!("FAKETIME=+{by}"));
+        let before = [&library, &by, "FAKETIME_DONT_FAKE_MONOTONIC=1", &program.display().to_string()];
+        start("/usr/bin/env".as_ref(), &[&before, args].concat())
+    }
 }
 
 /// Has a new machine join with an invitation, as soon as the member that made it answers.
-fn joins(member: &Path, link: u16, who: &[&str], data_dir: &Path) {
+fn joins(clock: Clock, member: &Path, link: u16, who: &[&str], data_dir: &Path) {
     let (member, data_dir) = (member.display().to_string(), data_dir.display().to_string());
     let address = format!("127.0.0.1:{link}");
     eventually("a new machine joins", seconds(20), || {
-        let line = does(&[&["server", "invite", "--data-dir", &member, "--address", &address], who].concat())?;
+        let line = does(clock, &[&["server", "invite", "--data-dir", &member, "--address", &address], who].concat())?;
         let words: Vec<&str> = line.split_whitespace().skip(1).chain(["--data-dir", &data_dir]).collect();
-        does(&words)
+        does(clock, &words)
     });
 }
 
 /// What a command of this machine prints, or why it fails.
-fn does(args: &[&str]) -> Result<String, String> {
-    let output = run(ekiden(), args);
+fn does(clock: Clock, args: &[&str]) -> Result<String, String> {
+    let output = clock.shown_to(&ekiden(), args, |program, args| run(program, args));
     let text = |it: &[u8]| String::from_utf8_lossy(it).into_owned();
     if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
 }
 
-fn launch(program: &Path, scratch: &Scratch, name: &str, role: &str, config: &str) -> Process {
+fn launch(clock: Clock, program: &Path, scratch: &Scratch, name: &str, role: &str, config: &str) -> Process {
     let log = scratch.path(&format!("{name}.log"));
-    Process::start(&format!("ekiden {role} {name}"), program, &[role, "--config", config], &log)
+    let name = format!("ekiden {role} {name}");
+    clock.shown_to(program, &[role, "--config", config], |program, args| Process::start(&name, program, args, &log))
 }
 
 impl<const N: usize> Drop for World<N> {
