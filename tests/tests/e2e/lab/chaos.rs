@@ -12,6 +12,7 @@ use crate::harness::app::with;
 use crate::harness::cluster::{Cluster, text};
 use crate::harness::wait::{figure, timed};
 use crate::harness::{Tool, eventually, have, http, seconds};
+use cluster::State;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -29,8 +30,11 @@ const COMES_AND_GOES: &str = "/chaos/e";
 /// Apps that nobody changes, of three instances each.
 const N_QUIET: u64 = 16;
 
-/// After a round all is as wanted in this time. Docker starts a container in seconds on a machine that does all this.
-const HEALS_WITHIN: Duration = seconds(240);
+/// After a round all is as wanted in this time. One that takes longer fails the run at its end: the others still tell.
+const HEALS_WITHIN: Duration = seconds(60);
+
+/// What is not as wanted after so long never will be.
+const GIVEN_UP_AFTER: Duration = seconds(240);
 
 /// What takes longer is told.
 const TOLD_AFTER: Duration = seconds(30);
@@ -159,10 +163,11 @@ struct Visitor {
 }
 
 impl Visitor {
-    fn visit(&self, apps: &[String], over: &AtomicBool, mut dice: Dice) {
+    fn visit(&self, apps: &[String], faults: &[Fault], over: &AtomicBool, mut dice: Dice) {
         while !over.load(Ordering::Relaxed) {
             let app = &apps[dice.roll(apps.len() as u64) as usize];
-            let named = named(1 + dice.roll(N), app).unwrap_or_default();
+            let asked = 1 + dice.roll(N);
+            let named = named(asked, app).unwrap_or_default();
             let one = named.iter().nth(dice.roll(named.len().max(1) as u64) as usize);
             let address = one.and_then(|(host, port)| format!("{host}:{port}").parse().ok());
             match address.map(|it| http::get(it, "/env")) {
@@ -171,9 +176,10 @@ impl Visitor {
                 }
                 Some(Ok(answer)) if answer.status == 200 => {
                     // A Consul that starts tells of the past while it replays its log. What it has now is ours to answer for.
+                    let replays = faults.iter().any(|it| it.restarts_consul_of(asked));
                     let now = (1..=N).find_map(|it| named_as(it, app, "consistent").ok()).unwrap_or_default();
                     assert!(
-                        one.is_none_or(|it| !now.contains(it)),
+                        replays && one.is_none_or(|it| !now.contains(it)),
                         "another one than {app} answers at {one:?}: {answer}"
                     );
                     figure("a stale answer of Consul led to another app", format!("{app} at {one:?}"));
@@ -183,6 +189,22 @@ impl Visitor {
             }
             thread::sleep(Duration::from_millis(50));
         }
+    }
+}
+
+/// Members that have applied as much know the same: all of it, not only what `/v2` shows.
+fn compare_states(lab: &Lab) {
+    let state_of = |member: &Cluster| {
+        let answer = http::get(member.http, "/v3/snapshot").map_err(|it| it.to_string())?;
+        api::snapshot::read(&answer.body).map(|it| it.state).map_err(|it| format!("{}: {it}", answer.status))
+    };
+    let states = eventually("all members have applied as much", HEALS_WITHIN, || {
+        let states = lab.members.iter().map(state_of).collect::<Result<Vec<_>, _>>()?;
+        let indexes: Vec<u64> = states.iter().map(State::index).collect();
+        if indexes.iter().all(|it| *it == indexes[0]) { Ok(states) } else { Err(format!("{indexes:?}")) }
+    });
+    for (n, state) in (1..).zip(&states) {
+        assert_eq!(*state, states[0], "member {n} has another state at {} than member 1", state.index());
     }
 }
 
@@ -228,7 +250,7 @@ fn whatever_breaks_all_is_as_wanted_again_and_nothing_acknowledged_is_lost() {
     for app in &quiet {
         lab.ask("POST", "/v2/apps", &web(app, 3)).expect("it is taken");
     }
-    eventually("all is as wanted before anything breaks", HEALS_WITHIN, || lab.trouble());
+    eventually("all is as wanted before anything breaks", GIVEN_UP_AFTER, || lab.trouble());
 
     let (mut dice, began, mut n_rounds, mut longest) = (Dice(seed), Instant::now(), 0, Duration::ZERO);
     let (mut n_writes, mut n_reads, mut n_spared) = (0, 0, 0);
@@ -251,7 +273,7 @@ fn whatever_breaks_all_is_as_wanted_again_and_nothing_acknowledged_is_lost() {
         thread::scope(|scope| {
             // Also where this panics: nobody would wait for those who never end.
             let _ends = Ends(&over);
-            let (lab, heard, over, quiet) = (&lab, &heard, &over, &quiet);
+            let (lab, heard, over, quiet, faults) = (&lab, &heard, &over, &quiet, &faults);
             for writer in &writers {
                 let dice = Dice(dice.roll(u64::MAX >> 33));
                 scope.spawn(move || writer.write(lab, heard, over, dice));
@@ -261,15 +283,15 @@ fn whatever_breaks_all_is_as_wanted_again_and_nothing_acknowledged_is_lost() {
                 scope.spawn(move || look(lab, heard, over, dice));
             }
             let (visitor, more) = (&visitor, Dice(dice.roll(u64::MAX >> 33)));
-            scope.spawn(move || visitor.visit(quiet, over, more));
-            for fault in &faults {
+            scope.spawn(move || visitor.visit(quiet, faults, over, more));
+            for fault in faults {
                 fault.begin();
                 thread::sleep(Duration::from_secs(2 + dice.roll(18)));
             }
             faults.iter().rev().for_each(|it| it.end());
         });
         let (healing, mut is_told) = (Instant::now(), false);
-        let ((), took) = timed("all is as wanted again", HEALS_WITHIN, || {
+        let ((), took) = timed("all is as wanted again", GIVEN_UP_AFTER, || {
             let trouble = lab.trouble();
             if let Err(trouble) = &trouble
                 && healing.elapsed() > TOLD_AFTER
@@ -279,6 +301,7 @@ fn whatever_breaks_all_is_as_wanted_again_and_nothing_acknowledged_is_lost() {
             }
             trouble
         });
+        compare_states(&lab);
         for writer in &writers {
             writer.check(&lab);
         }
@@ -300,4 +323,5 @@ fn whatever_breaks_all_is_as_wanted_again_and_nothing_acknowledged_is_lost() {
         "who asked Consul was answered",
         format!("{answered} times, and {in_vain} times not, while things were broken"),
     );
+    assert!(longest <= HEALS_WITHIN, "a round took {longest:.1?} to heal, and {HEALS_WITHIN:?} are promised");
 }

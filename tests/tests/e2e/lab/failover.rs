@@ -3,7 +3,7 @@
 //! A machine with twenty instances is without power; later a leader is killed, without power, still, or cut off.
 //! Docker Swarm does the first on the same machines, before the cluster is formed.
 
-use super::{Lab, N, address, does, named, web};
+use super::{Lab, N, address, does, follow, web};
 use crate::harness::cluster::text;
 use crate::harness::process::run;
 use crate::harness::wait::figure;
@@ -49,8 +49,9 @@ fn node_without_power(lab: &Lab, round: u64) -> Duration {
     (1..=N).filter(|it| *it != victim).for_each(|it| drop(cordon(it, true)));
     lab.ask("POST", "/v2/apps", &web(app, N_INSTANCES as u32)).expect("it is taken");
     let (here, witness) = (address(victim, 0).ip().to_string(), 1 + victim % N);
-    let all_served = |elsewhere: bool| {
-        let named = named(witness, app)?;
+    let mut named = follow(witness, app);
+    let mut all_served = |elsewhere: bool| {
+        let named = named()?;
         let there = named.iter().filter(|it| (it.0 != here) == elsewhere).count();
         if there == N_INSTANCES && named.len() == N_INSTANCES { Ok(()) } else { Err(format!("{named:?}")) }
     };
@@ -58,7 +59,14 @@ fn node_without_power(lab: &Lab, round: u64) -> Duration {
     (1..=N).filter(|it| *it != victim).for_each(|it| drop(cordon(it, false)));
     // Twenty starts leave a machine without processor time for a while, and one that was just overloaded is waited for.
     thread::sleep(seconds(65));
+    let leads = if leader(lab) == victim { ", whose member leads," } else { "" };
     let took = after(&format!("off {victim}"), "others serve", || all_served(true));
+    figure(&format!("machine {victim}{leads} is without power, until others serve"), format!("{took:.2?}"));
+    for it in (1..=N).filter(|it| *it != victim) {
+        let said = std::fs::read_to_string(format!("{}/agent.log", lab.own(it))).expect("an agent's log");
+        let last = said.lines().rfind(|it| it.contains("taken in by the leader")).unwrap_or_default();
+        assert!(last.ends_with("relayed=false"), "machine {it} can reach the leader, and takes a detour: {last}");
+    }
     eventually("what it left in Consul is gone", seconds(60), || {
         let left = http::get(address(witness, 8500), &format!("/v1/catalog/node/machine-{victim}"))?.json();
         let is_ours = |it: &Value| it["Service"] == "failover";
@@ -71,13 +79,18 @@ fn node_without_power(lab: &Lab, round: u64) -> Duration {
     took
 }
 
-/// The leader fails: the longest time between two changes that are acknowledged to somebody who talks to another member.
-fn leader_lost(lab: &Lab, verb: &str, back: &str) -> Duration {
-    let leader = eventually("there is a leader", seconds(30), || {
+/// The machine whose member leads.
+fn leader(lab: &Lab) -> u64 {
+    eventually("there is a leader", seconds(30), || {
         let said = lab.ask("GET", "/v2/leader", &Value::Null)?;
         let host = text(&said["leader"]).to_owned();
         (1..=N).find(|it| host == address(*it, 8080).to_string()).ok_or(host)
-    });
+    })
+}
+
+/// The leader fails: the longest time between two changes that are acknowledged to somebody who talks to another member.
+fn leader_lost(lab: &Lab, verb: &str, back: &str) -> Duration {
+    let leader = leader(lab);
     let other = lab.members[(leader % N) as usize];
     let verb = verb.replace('@', &leader.to_string());
     let mut longest = Duration::ZERO;

@@ -124,6 +124,15 @@ impl Fault {
         }
     }
 
+    /// Whether the Consul of a machine starts anew by it.
+    pub(super) const fn restarts_consul_of(self, machine: u64) -> bool {
+        match self {
+            Self::Power(it) | Self::Crash(it) | Self::Consul(it) | Self::ConsulWiped(it) => it == machine,
+            Self::Blackout => true,
+            _ => false,
+        }
+    }
+
     /// Makes it so.
     pub(super) fn begin(self) {
         let said = match self {

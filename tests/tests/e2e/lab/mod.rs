@@ -61,7 +61,7 @@ fn web(id: &str, instances: u32) -> Value {
     app["cpus"] = json!(0.05);
     let check = &mut app["healthChecks"][0];
     check["timeoutSeconds"] = json!(5);
-    check["gracePeriodSeconds"] = json!(60);
+    check["gracePeriodSeconds"] = json!(20);
     check["maxConsecutiveFailures"] = json!(10);
     app
 }
@@ -80,13 +80,30 @@ fn named(n: u64, app: &str) -> Result<Served, String> {
 
 /// The same in one of Consul's consistency modes.
 fn named_as(n: u64, app: &str, mode: &str) -> Result<Served, String> {
+    ask_consul(n, app, mode).map(|it| it.0)
+}
+
+/// Follows what is [`named`]: each call waits a while for news. To ask all the time would take a twentieth of the
+/// processors that the machines share.
+fn follow(n: u64, app: &str) -> impl FnMut() -> Result<Served, String> {
+    let mut index = 0;
+    move || {
+        let named;
+        (named, index) = ask_consul(n, app, &format!("stale&index={index}&wait=1s"))?;
+        Ok(named)
+    }
+}
+
+/// What serves an app, and as of which index of Consul.
+fn ask_consul(n: u64, app: &str, query: &str) -> Result<(Served, u64), String> {
     let service: Vec<&str> = app.trim_start_matches('/').rsplit('/').collect();
-    let path = format!("/v1/health/service/{}?passing&{mode}", service.join("-"));
+    let path = format!("/v1/health/service/{}?passing&{query}", service.join("-"));
     let answer = http::get(address(n, 8500), &path).map_err(|it| it.to_string())?;
     let entry = |it: &Value| {
         (text(&it["Service"]["Address"]).to_owned(), it["Service"]["Port"].as_u64().unwrap_or_default() as u16)
     };
-    if answer.status == 200 { Ok(list(&answer.json()).map(entry).collect()) } else { Err(answer.to_string()) }
+    let index = answer.header("x-consul-index").and_then(|it| it.parse().ok()).unwrap_or_default();
+    if answer.status == 200 { Ok((list(&answer.json()).map(entry).collect(), index)) } else { Err(answer.to_string()) }
 }
 
 impl Lab {
