@@ -2,7 +2,7 @@
 
 use super::{Check, Fact};
 use crate::sim::machine::Taken;
-use cluster::{AppId, Command, Condition, Event, Goal, InstanceId, StopReason};
+use cluster::{AppId, Command, Condition, Event, Goal, InstanceId, State, StopReason};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What is known of each app's failures.
@@ -34,6 +34,9 @@ impl Check for Haste {
 
     fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
         let Fact::Applied { first: true, taken, .. } = fact else { return Ok(()) };
+        // A version has not failed yet when its turn comes, which may be long after its deployment began.
+        let is_held = |state: &State, app: &AppId| state.app(app).is_some_and(|it| it.held.is_some());
+        self.failures.retain(|app, _| !is_held(&taken.before, app) || is_held(&taken.after, app));
         match &taken.entry.command {
             Command::Report { observations, .. } => observations.iter().for_each(|it| self.note(taken, it.instance)),
             Command::Execute { .. } => {
