@@ -7,7 +7,8 @@
 //!
 //! Silence says more of a node whose signs of life came regularly until then than of one that is overloaded or behind a bad
 //! network, whose signs come late: the first is given up after half the time. N. Hayashibara et al., "The φ accrual failure
-//! detector" (2004), make a measure of that; here two steps are enough.
+//! detector" (2004), make a measure of that; here it is counted in [`Lapses`]. It says little, too, to a leader that is hardly
+//! in touch with the other members itself: the local health of A. Dadgar et al., "Lifeguard" (2018).
 
 use crate::alarms::Alarms;
 use crate::model::{Moment, NodeId, Timestamp};
@@ -30,6 +31,8 @@ pub struct Liveness {
     silent: BTreeSet<NodeId>,
     /// Who was given up lately, and when.
     given_up: BTreeMap<NodeId, Timestamp>,
+    /// How often the leader itself was out of touch lately.
+    n_own_lapses: u32,
     leading_since: Timestamp,
     judged_at: Timestamp,
     breaker_open: bool,
@@ -57,7 +60,31 @@ struct Heard {
     at: Timestamp,
     /// The last one that came late, or by way of another member.
     late_at: Timestamp,
+    /// Those that came late.
+    lapses: Lapses,
 }
+
+/// How often somebody was not heard in time, since the last minute in which he always was.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Lapses {
+    n: u32,
+    last: Timestamp,
+}
+
+impl Lapses {
+    /// Takes note of one more.
+    pub fn note(&mut self, now: Timestamp) {
+        *self = Self { n: self.count(now).saturating_add(1), last: now };
+    }
+
+    /// How many count still.
+    pub fn count(&self, now: Timestamp) -> u32 {
+        if now.since_ms(self.last) < REGULAR_FOR_MS { self.n } else { 0 }
+    }
+}
+
+/// Lapses make nobody wait for longer. Where a third of all packets are lost, an agent is heard again well within it.
+const MOST_MS: u64 = 30_000;
 
 /// So long no sign of life may have come late for silence to say more, or for as long as a node may be silent.
 const REGULAR_FOR_MS: u64 = 60_000;
@@ -90,6 +117,7 @@ impl Liveness {
             alarms: Alarms::default(),
             silent: BTreeSet::new(),
             given_up: lost.collect(),
+            n_own_lapses: 0,
             leading_since: now,
             judged_at: now,
             breaker_open: false,
@@ -111,14 +139,24 @@ impl Liveness {
         self.suspects.insert(node, deadline);
     }
 
+    /// Takes note of how often the leader was out of touch with the other members lately, also before it led.
+    pub const fn note_own_lapses(&mut self, n: u32) {
+        self.n_own_lapses = n;
+    }
+
     /// Takes note of a sign of life.
     pub fn hear(&mut self, node: NodeId, sign: impl Into<Sign>) {
         let Sign { at: now, passed_on } = sign.into();
         self.silent.remove(&node);
         let before = self.heard.get(&node).filter(|it| it.at > self.leading_since);
         // Every twelfth of the time there is to be one.
-        let in_time = before.filter(|it| !passed_on && now.since_ms(it.at) <= self.loss_after_ms / 6);
-        self.heard.insert(node.clone(), Heard { at: now, late_at: in_time.map_or(now, |it| it.late_at) });
+        let is_late = before.is_some_and(|it| now.since_ms(it.at) > self.loss_after_ms / 6);
+        let late_at = before.filter(|_| !is_late && !passed_on).map_or(now, |it| it.late_at);
+        let mut lapses = self.heard.get(&node).map(|it| it.lapses).unwrap_or_default();
+        if is_late {
+            lapses.note(now);
+        }
+        self.heard.insert(node.clone(), Heard { at: now, late_at, lapses });
         // One that is awaited already is judged again when its alarm rings.
         let deadline = self.deadline(&node);
         self.alarms.set(node, deadline);
@@ -201,10 +239,16 @@ impl Liveness {
     /// Until when a node may be silent.
     fn deadline(&self, node: &NodeId) -> Timestamp {
         let (since, patience_ms) = self.patience(node);
-        since.plus_ms(patience_ms)
+        let n_lapses = self.heard.get(node).map_or(0, |it| it.lapses.count(since)).max(self.n_own_lapses);
+        let lenience_ms = match n_lapses {
+            // One is what a restart or an election brings.
+            0 | 1 => 0,
+            n => self.loss_after_ms.saturating_mul(2_u64.saturating_pow(n - 1)).min(MOST_MS.max(self.loss_after_ms)),
+        };
+        since.plus_ms(patience_ms.max(lenience_ms))
     }
 
-    /// Since when a node is silent, and for how long it may be.
+    /// Since when a node is silent, and for how long it may be where lapses are rare.
     fn patience(&self, node: &NodeId) -> (Timestamp, u64) {
         let Some(heard) = self.heard.get(node).filter(|it| it.at > self.leading_since) else {
             let suspect = self.suspects.get(node).map_or(u64::MAX, |it| it.since_ms(self.leading_since));
@@ -258,6 +302,37 @@ mod tests {
         }
         let expected = [(nodes[0].clone(), 68_000), (nodes[1].clone(), 70_000)];
         assert_eq!(lost_at, BTreeMap::from(expected));
+    }
+
+    /// For how long a node may be silent that was heard until `until`, but for a second before each of `lapses`.
+    fn borne_ms(lapses: &[u64], n_own_lapses: u32, until: u64) -> u64 {
+        let state = testing::cluster_of(1);
+        let node = state.nodes().next().expect("one").id();
+        let mut liveness = Liveness::new(&state, 4_000, 0, Timestamp(0), Moment(0));
+        liveness.suspect(node.clone(), Timestamp(1_500));
+        liveness.note_own_lapses(n_own_lapses);
+        let lost_at = (100..600_000).step_by(100).find(|now| {
+            if *now <= until && !lapses.iter().any(|it| (it - 1_000..*it).contains(now)) {
+                liveness.hear(node.clone(), Timestamp(*now));
+            }
+            !liveness.lost(&state, Timestamp(*now)).is_empty()
+        });
+        lost_at.expect("nobody is waited for for ever") - until
+    }
+
+    #[test]
+    fn each_lapse_doubles_the_time_up_to_half_a_minute_and_a_good_minute_undoes_all() {
+        let lapses = [70_000, 72_000, 74_000, 76_000, 78_000];
+        let borne = [0, 1, 2, 3, 4, 5].map(|n| borne_ms(&lapses[..n], 0, 80_000));
+        assert_eq!(borne, [2_000, 4_000, 8_000, 16_000, 30_000, 30_000]);
+        assert_eq!(borne_ms(&lapses, 0, 138_000), 2_000);
+    }
+
+    #[test]
+    fn a_leader_that_is_often_out_of_touch_itself_waits_longer_for_everybody() {
+        let borne = |until| [0, 1, 2, 3, u32::MAX].map(|n| borne_ms(&[], n, until));
+        assert_eq!(borne(80_000), [2_000, 2_000, 8_000, 16_000, 30_000], "who was regular");
+        assert_eq!(borne(0), [1_500, 1_500, 8_000, 16_000, 30_000], "who has not found it yet");
     }
 
     #[test]

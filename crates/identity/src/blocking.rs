@@ -25,6 +25,12 @@ impl Outgoing {
         Ok(it)
     }
 
+    /// Has the connection end when what was written is not taken or not acknowledged for so long (RFC 5482).
+    pub fn set_user_timeout(&self, timeout: std::time::Duration) -> io::Result<()> {
+        let ms = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX);
+        Ok(rustix::net::sockopt::set_tcp_user_timeout(&self.socket, ms)?)
+    }
+
     /// Whether writing waits for the socket.
     pub fn set_blocking(&self, blocking: bool) -> io::Result<()> {
         self.socket.set_nonblocking(!blocking)

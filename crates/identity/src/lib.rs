@@ -32,6 +32,7 @@ pub mod registry;
 pub mod rotation;
 mod stream;
 mod subject;
+mod tcp;
 #[cfg(test)]
 mod tests;
 mod tls;
@@ -46,7 +47,8 @@ pub use papers::{Papers, Request, Span, authorities_in, shown};
 pub use random::random_number;
 pub use stream::Stream;
 pub use subject::{Role, Subject};
-pub use tls::{Guest, hasten};
+pub use tcp::{hasten, reach};
+pub use tls::Guest;
 
 use std::path::PathBuf;
 

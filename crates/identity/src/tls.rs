@@ -6,7 +6,7 @@
 use crate::papers::{Papers, fingerprint};
 use crate::stream::Stream;
 use crate::subject::{Role, Subject};
-use crate::{Error, why};
+use crate::{Error, tcp, why};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, verify_tls13_signature};
@@ -17,9 +17,8 @@ use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, OtherError, RootCertStore, ServerConfig, SignatureScheme,
 };
 use std::io;
-use std::os::fd::AsFd;
 use std::sync::Arc;
-use tokio::net::TcpStream;
+use tokio::net::lookup_host;
 use tokio_rustls::TlsConnector;
 
 /// Somebody whose certificate is good, and who is not who was meant.
@@ -79,20 +78,8 @@ pub(crate) fn server(papers: &Papers) -> Result<Arc<ServerConfig>, Error> {
 
 /// Dials a member, `host:port`: this one, or any.
 pub(crate) async fn connect(config: Arc<ClientConfig>, address: &str, member: Option<u64>) -> io::Result<Stream> {
-    let stream = TcpStream::connect(address).await?;
-    hasten(&stream)?;
+    let stream = tcp::reach(&Vec::from_iter(lookup_host(address).await?)).await?;
     Ok(Stream(TlsConnector::from(config).connect(meant(member), stream).await?.into()))
-}
-
-/// Has little things arrive soon: what is written leaves at once, and what was lost on its way is sent again at a steady
-/// pace. By itself TCP waits twice as long each time, and where a third of everything is lost that is soon longer than a
-/// node may be silent.
-///
-/// # Errors
-/// It is no TCP connection.
-pub fn hasten(stream: &impl AsFd) -> io::Result<()> {
-    rustix::net::sockopt::set_tcp_nodelay(stream, true)?;
-    Ok(rustix::net::sockopt::set_tcp_thin_linear_timeouts(stream, true)?)
 }
 
 /// What stands for a member where TLS has the name of a host.

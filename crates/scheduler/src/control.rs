@@ -331,6 +331,7 @@ impl Control {
                 for (node, at) in heard {
                     leader.hear(node, at);
                 }
+                leader.note_own_lapses(watch.borrow().n_lapses);
                 self.propose(leader.tick(&view, clock, self.moment()), &answered);
                 self.hold(leader.held(&view));
                 self.compare();

@@ -133,6 +133,11 @@ impl Leader {
         self.n_noted = MUCH;
     }
 
+    /// Takes note of [`Member::n_lapses`](crate::member::Member::n_lapses).
+    pub const fn note_own_lapses(&mut self, n: u32) {
+        self.liveness.note_own_lapses(n);
+    }
+
     /// Takes note of a sign of life.
     pub fn hear(&mut self, node: NodeId, sign: impl Into<Sign>) {
         self.liveness.hear(node, sign);

@@ -33,6 +33,7 @@ mod snapshots;
 mod tail;
 #[cfg(test)]
 mod tests;
+mod touch;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -40,7 +41,7 @@ use std::collections::{BTreeMap, VecDeque};
 use raft::eraftpb::{ConfChange, ConfChangeV2, ConfState, Entry, EntryType, HardState, Message, MessageType};
 use raft::{RawNode, StateRole};
 
-use cluster::Moment;
+use cluster::{Moment, Timestamp};
 
 pub use clock::{Now, Reading};
 pub use config::Config;
@@ -56,6 +57,7 @@ use proposals::{Origin, Proposals};
 use reads::Reads;
 use snapshots::Snapshots;
 use tail::{Keep, Tail};
+use touch::Touch;
 
 /// A member of the group.
 pub struct Member<M: Machine> {
@@ -83,8 +85,7 @@ pub struct Member<M: Machine> {
     shown_at: u64,
     /// A snapshot that another member sent, as it was read, until it is installed.
     arrived: Option<(SnapshotFile, M)>,
-    /// The last leader that was another one.
-    led: Option<Led>,
+    touch: Touch,
     /// When each of the others was last heard of, in ticks.
     heard: BTreeMap<u64, u64>,
     /// Who is to be taken out of the group, and since which tick the others have to be heard of before.
@@ -92,19 +93,6 @@ pub struct Member<M: Machine> {
     /// Messages that could not be true.
     n_refused: u64,
     output: Output<M>,
-}
-
-/// A leader that was heard of regularly for so many ticks fell silent for a reason of its own.
-const REGULAR_FOR_TICKS: u64 = 100;
-
-/// A leader, as a follower hears of it, in ticks.
-#[derive(Clone, Copy)]
-struct Led {
-    id: u64,
-    /// When it was last heard of.
-    at: u64,
-    /// When that was later than its heartbeats should come.
-    late_at: u64,
 }
 
 /// What was committed and is to be applied, in order.
@@ -140,6 +128,7 @@ impl<M: Machine> Member<M> {
             .expect("the configuration is consistent");
         raw.set_batch_append(true);
         let output = Output { view: Some(machine.view()), ..Output::default() };
+        let touch = Touch::new(config.heartbeat_ticks as u64);
         let mut member = Self {
             reads: Reads::new(config.id, config.incarnation),
             snapshots: Snapshots::new(recovered.snapshot.as_ref()),
@@ -160,7 +149,7 @@ impl<M: Machine> Member<M> {
             unseen: false,
             shown_at: 0,
             arrived: None,
-            led: None,
+            touch,
             heard: BTreeMap::new(),
             parting: None,
             n_refused: 0,
@@ -368,6 +357,11 @@ impl<M: Machine> Member<M> {
         best.map(|(id, _)| *id)
     }
 
+    /// Returns how often this member was out of touch with the others lately: with its leader, or as such with a quorum.
+    pub fn n_lapses(&self) -> u32 {
+        self.touch.n_lapses(Timestamp(self.clock.steady_ms()))
+    }
+
     fn id(&self) -> u64 {
         self.config.id
     }
@@ -378,6 +372,12 @@ impl<M: Machine> Member<M> {
 
     fn tick(&mut self) {
         self.ticks += 1;
+        let now = Timestamp(self.clock.steady_ms());
+        if self.leads() {
+            self.touch.lead(&self.raw.store().conf_state().voters, self.ticks, now);
+        } else {
+            self.touch.follow(self.ticks, now);
+        }
         if !self.has_lost_entries() {
             // All that a tick brings a follower is nearer to an election.
             self.raw.tick();
@@ -431,12 +431,7 @@ impl<M: Machine> Member<M> {
             return self.refuse(&message, why);
         }
         self.heard.insert(message.from, self.ticks);
-        if message.from == self.raw.raft.leader_id {
-            let limit = 2 * self.config.heartbeat_ticks as u64 + 1;
-            let before = self.led.filter(|it| it.id == message.from && self.ticks - it.at <= limit);
-            let late_at = before.map_or(self.ticks, |it| it.late_at);
-            self.led = Some(Led { id: message.from, at: self.ticks, late_at });
-        }
+        self.touch.hear(message.from, self.raw.raft.leader_id, self.ticks);
         self.ask_for_group(&message);
         self.note_group_known(&message);
         match message.get_msg_type() {
@@ -705,8 +700,7 @@ impl<M: Machine> Member<M> {
     fn update_status(&mut self) {
         let raft = &self.raw.raft;
         let took_office = self.leads() && self.status.leader != Some(raft.id);
-        let regular = self.led.filter(|it| took_office && it.at - it.late_at >= REGULAR_FOR_TICKS);
-        let before = if took_office { regular.map(|it| (it.id, self.ticks - it.at)) } else { self.status.before };
+        let before = if took_office { self.touch.fallen_silent(self.ticks) } else { self.status.before };
         let status = Status {
             // Until its first entry is applied, a leader may know less than was acknowledged.
             leading: self.leads() && self.applied.term == raft.term,

@@ -181,6 +181,7 @@ impl<M: Machine> Starting<M> {
             moment: member.moment(read_clocks(started)),
             moment_at: Instant::now(),
             group: member.group(),
+            n_lapses: 0,
         });
         let handle = Handle {
             inbox: self.inbox.clone(),
@@ -438,6 +439,8 @@ impl<M: Machine> Replica<M> {
             self.metrics.group(&group);
             self.seen.send_modify(|it| it.group = group);
         }
+        let n_lapses = self.member.n_lapses();
+        self.seen.send_if_modified(|it| std::mem::replace(&mut it.n_lapses, n_lapses) != n_lapses);
     }
 
     /// Does what the member says, until it has nothing more to say.

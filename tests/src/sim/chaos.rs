@@ -23,6 +23,7 @@ impl World {
             Fault::Copy,
             Fault::Operator,
             Fault::Group,
+            Fault::Expiry,
         ];
         for fault in all {
             self.plan_fault(fault);
@@ -43,6 +44,7 @@ impl World {
             Fault::Copy => self.options.copy_ms,
             Fault::Operator => self.options.operator_ms,
             Fault::Group => self.options.group_ms,
+            Fault::Expiry => self.options.expiry_ms,
         };
         if mean > 0 {
             let ms = self.rng.around(mean);
@@ -72,6 +74,7 @@ impl World {
             Fault::Operator if self.rng.chance(500) => self.close_node(node),
             Fault::Operator => self.remove_orphans(),
             Fault::Group => self.change_members(),
+            Fault::Expiry => self.expire(node),
             Fault::Partition => self.partition(),
             Fault::Silence => self.silence(),
             Fault::Crash => {
@@ -128,6 +131,15 @@ impl World {
                 self.after(ms, Event::Undo(Undo::Node(node)));
             }
             Fault::Clock => self.set_clocks(member),
+        }
+    }
+
+    /// Until an operator has brought another certificate, no new line is taken. One that stands goes on.
+    fn expire(&mut self, node: usize) {
+        let (until, all) = (self.now + self.lasting(2_000, 30_000), self.rng.chance(300));
+        self.say(format_args!("the certificate of n{node} has run out until {until}, all: {all}"));
+        for (_, seat) in self.nodes.iter_mut().enumerate().filter(|it| all || it.0 == node) {
+            seat.expired_until = until;
         }
     }
 
@@ -249,6 +261,7 @@ impl World {
             self.start_member(id);
         }
         for n in 0..self.options.n_agents {
+            self.nodes[n].expired_until = 0;
             self.undo(Undo::Node(n));
         }
         self.calm = true;

@@ -83,6 +83,8 @@ pub struct Options {
     pub silence_ms: u64,
     /// The directory of a node's agent is copied to another machine, for some seconds.
     pub copy_ms: u64,
+    /// The certificate of an agent runs out, or those of all.
+    pub expiry_ms: u64,
     /// An operator has all orphans removed.
     pub operator_ms: u64,
     /// So many of a thousand agents that end start under another name.
@@ -168,6 +170,7 @@ impl Options {
             loss_after_ms: *rng.pick(&[2_000, 3_000, 6_000, 10_000, 15_000]),
             silence_ms: if rng.chance(500) { rng.range(3_000, 20_000) } else { 0 },
             copy_ms,
+            expiry_ms: 0,
             operator_ms,
             renames,
             forgets,
@@ -178,11 +181,14 @@ impl Options {
         }
     }
 
-    /// Has every tenth world begin with an earlier version, each of them in turn. Nothing is drawn for it, so that the
-    /// seeds that once showed a bug tell their stories still.
-    pub fn mix_versions(&mut self, seed: u64) {
-        if seed % 10 == 6 {
-            self.first_level = MEMBERS + (seed / 10) as u32 % (LEVEL - MEMBERS);
+    /// Has every tenth world begin with an earlier version, each of them in turn, and certificates run out in another tenth.
+    /// Nothing is drawn for it, so that the seeds that once showed a bug tell their stories still.
+    pub fn age(&mut self, seed: u64) {
+        match seed % 10 {
+            6 => self.first_level = MEMBERS + (seed / 10) as u32 % (LEVEL - MEMBERS),
+            // A copy is judged where whoever lives is heard.
+            3 => (self.expiry_ms, self.copy_ms) = (20_000 * self.life.slower, 0),
+            _ => {}
         }
     }
 

@@ -31,6 +31,8 @@ pub(super) struct NodeSeat {
     life: (u64, bool),
     /// A copy of its agent's directory is there, or may be taken for being there, until then.
     pub(super) copied_until: u64,
+    /// Its agent has no certificate that is good until then.
+    pub(super) expired_until: u64,
     pub(super) link: Option<u64>,
     /// The line before, over which it goes on giving signs of life until another one stands; and since when.
     old_link: Option<(u64, u64)>,
@@ -87,6 +89,7 @@ impl NodeSeat {
             incarnation: 0,
             life: (0, false),
             copied_until: 0,
+            expired_until: 0,
             link: None,
             old_link: None,
             welcome: false,
@@ -342,7 +345,7 @@ impl World {
     }
 
     fn takes_connections(&self, n: usize, member: u64) -> bool {
-        self.is_linked(n, member) && self.is_alive(member)
+        self.is_linked(n, member) && self.is_alive(member) && self.nodes[n].expired_until <= self.now
     }
 
     /// A member did not take a connection.

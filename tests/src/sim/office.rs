@@ -101,6 +101,7 @@ impl World {
                 leader.hear(node, at);
             }
         }
+        leader.note_own_lapses(life.member.n_lapses());
         let mut asks = Vec::new();
         if mutants::planted(Mutant::CountsItsOwnPauses) {
             // As if it had been awake all the time.

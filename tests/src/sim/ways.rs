@@ -12,10 +12,8 @@ impl World {
         // An agent whose reports are not taken looks for a better leader every ten seconds: where a disk is full for long it
         // is on its way as often as not.
         let is_stuck = |it: &Seat| self.options.life.slower > 1 && it.full_until > now;
-        let runs = |it: &u64| {
-            let seat = &self.seats[it];
-            seat.life.is_some() && seat.paused_until <= now && !is_stuck(seat)
-        };
+        let is_awake = |it: &u64| self.seats[it].life.is_some() && self.seats[it].paused_until <= now;
+        let runs = |it: &u64| is_awake(it) && !is_stuck(&self.seats[it]);
         let terms = self.seats.iter().filter_map(|(id, it)| {
             let life = it.life.as_ref().filter(|it| it.leader.is_some() && it.member.status().leading)?;
             Some((life.member.status().term, *id))
@@ -23,8 +21,8 @@ impl World {
         let leader = terms.max().filter(|it| runs(&it.1));
         let linked = |a: Place, b: Place| !self.network.is_cut(a, b) && !self.network.is_cut(b, a);
         let node = Place::Node(n);
-        let copied = self.nodes[n].copied_until > now;
-        let Some((term, leading)) = leader.filter(|_| !copied) else {
+        let is_taken = self.nodes[n].copied_until.max(self.nodes[n].expired_until) <= now;
+        let Some((term, leading)) = leader.filter(|_| is_taken) else {
             (self.nodes[n].ways, self.nodes[n].well_since) = (BTreeMap::new(), now);
             return;
         };
@@ -33,7 +31,8 @@ impl World {
         let members: Vec<u64> = self.seats.keys().copied().collect();
         let open = |it: &u64| {
             let way = linked(node, Place::Member(*it)) && linked(Place::Member(*it), Place::Member(leading));
-            way && runs(it) && knows(it)
+            // To pass a session on takes no room on a disk.
+            way && is_awake(it) && knows(it)
         };
         let ways: Vec<u64> = members.iter().copied().filter(open).collect();
         // Nothing is wrong that an agent could feel, but for one member that is not there.

@@ -105,6 +105,7 @@ pub(super) enum Fault {
     Copy,
     Operator,
     Group,
+    Expiry,
 }
 
 /// And ends again.
@@ -201,7 +202,7 @@ pub fn play(seed: u64, mutant: Option<Mutant>, keep_trace: bool) -> Verdict {
     }
     match mutant {
         Some(mutant) => options.suit(mutant),
-        None => options.mix_versions(seed),
+        None => options.age(seed),
     }
     play_with(seed, rng, options, mutant, keep_trace)
 }

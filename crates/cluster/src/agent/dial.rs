@@ -45,7 +45,7 @@ struct Server {
     address: String,
     /// As far as is known.
     is_member: bool,
-    /// It is none, and did not answer: it is left out when its turn comes, once.
+    /// It has just fallen silent, or is none and did not answer: it is left out when its turn comes, once.
     rests: bool,
 }
 
@@ -153,12 +153,12 @@ impl Dialer {
         self.silent.remove(&call.server);
         match ended {
             Ended::Served(leader) => {
-                (self.failures, self.silent) = (0, BTreeSet::new());
+                self.begin_anew();
                 self.next = leader.map(|server| Call { server, instead_of: None, named_by: None });
                 return self.some_of(AGAIN_MS);
             }
             Ended::Silent => {
-                (self.failures, self.silent) = (0, BTreeSet::new());
+                self.begin_anew();
                 // The leader that it stood in for may be there again, and one that stands in for others be worse off than
                 // this agent.
                 let stood_in_for = call.instead_of.clone();
@@ -203,6 +203,13 @@ impl Dialer {
         let pause = AGAIN_MS.saturating_mul(1 << self.failures.min(10)).min(self.pace.pause_max_ms);
         self.failures = self.failures.saturating_add(1);
         self.some_of(pause)
+    }
+
+    /// A line has stood, for who knows how long: how members were before says nothing any more.
+    fn begin_anew(&mut self) {
+        self.failures = 0;
+        self.silent.clear();
+        self.servers.iter_mut().filter(|it| it.is_member).for_each(|it| it.rests = false);
     }
 
     /// Half of it and more.
@@ -335,6 +342,17 @@ mod tests {
         assert!(dialer.clone().ended(relayed, Ended::Elsewhere(Some("a".to_owned()))) > 0, "it cannot pass on");
         assert_eq!(dialer.ended(relayed, Ended::Elsewhere(Some("x".to_owned()))), 0);
         assert_eq!(dialer.call().server, "x");
+    }
+
+    #[test]
+    fn who_fell_silent_before_the_last_line_is_not_passed_over() {
+        let mut dialer = dialer();
+        let (calls, _) = find(&mut dialer, &["b"], "a");
+        dialer.ended(calls.last().expect("one that b passed on"), Ended::Silent);
+        let (calls, _) = find(&mut dialer, &["a"], "a");
+        dialer.ended(calls.last().expect("one to the leader"), Ended::Silent);
+        let next = BTreeSet::from([dialer.call().server, dialer.call().server]);
+        assert_eq!(Vec::from_iter(next), ["b", "c"]);
     }
 
     #[test]

@@ -6,7 +6,7 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::net::{TcpStream, ToSocketAddrs};
+use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, TryRecvError};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -29,6 +29,9 @@ const QUEUED_MAX: usize = 4096;
 const WRITE_BYTES: usize = 1 << 20;
 /// A peer that does not answer, or takes nothing, for so long is given up until the next attempt.
 const TIMEOUT: Duration = Duration::from_secs(3);
+/// A connection on which nothing is acknowledged for so long makes way for a new one. Where packets are lost TCP takes its
+/// own waiting for the length of the way, and comes to wait for up to a minute; a new connection knows nothing of that.
+const STALL_MAX: Duration = Duration::from_secs(1);
 /// The pause between two attempts to dial grows from the first to the second.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 
@@ -142,6 +145,14 @@ fn write_at_once(stream: &mut Outgoing, content: Content) -> Option<Content> {
     (!bytes.is_empty() || stream.has_leftovers()).then_some(Content::Rest(bytes))
 }
 
+fn connect(address: SocketAddr) -> io::Result<TcpStream> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let reached = runtime.block_on(async { tokio::time::timeout(TIMEOUT, identity::reach(&[address])).await });
+    let socket = reached??.into_std()?;
+    socket.set_nonblocking(false)?;
+    Ok(socket)
+}
+
 fn put_clock(bytes: &mut Vec<u8>, moment: Moment) {
     let wall_ms = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_millis();
     wire::put_clock(bytes, Reading { wall_ms: wall_ms as u64, moment });
@@ -210,7 +221,7 @@ impl Line {
                 }
             };
             for address in found {
-                match TcpStream::connect_timeout(&address, TIMEOUT).and_then(|it| self.greet(it)) {
+                match connect(address).and_then(|it| self.greet(it)) {
                     Ok(stream) => return Ok(stream),
                     Err(error) => last = error,
                 }
@@ -221,10 +232,10 @@ impl Line {
 
     /// Says who this is, and hears whether that is welcome.
     fn greet(&self, socket: TcpStream) -> io::Result<Outgoing> {
-        identity::hasten(&socket)?;
         socket.set_write_timeout(Some(TIMEOUT))?;
         socket.set_read_timeout(Some(TIMEOUT))?;
         let mut stream = self.identity.connect_blocking(socket, self.hello.to)?;
+        stream.set_user_timeout(STALL_MAX)?;
         let greeting = api::link::encode(&Greeting::<_>::Peer(&self.hello)).map_err(io::Error::other)?;
         let mut bytes = Vec::new();
         wire::put_greeting(&mut bytes, &greeting);
@@ -260,6 +271,8 @@ impl Line {
                 wire::put_messages(&mut bytes, &mut backlog.messages);
             }
             if let Some(message) = backlog.snapshot.take() {
+                // It would begin anew on another connection.
+                let _ = stream.set_user_timeout(TIMEOUT);
                 snapshot = Some(wire::put_snapshot(&mut bytes, message));
             }
             if let Some(data) = &mut snapshot {
@@ -272,6 +285,7 @@ impl Line {
             written?;
             if snapshot.take_if(|it| it.is_empty()).is_some() {
                 (self.inbox)(News::SnapshotSent(self.hello.to, true));
+                stream.set_user_timeout(STALL_MAX)?;
             }
             if gone && backlog.is_empty() && snapshot.is_none() {
                 return Ok(Gone);

@@ -39,6 +39,8 @@ pub struct Seen<V> {
     pub view: V,
     /// Who has the log.
     pub group: Group,
+    /// How often this member was out of touch with the others lately.
+    pub n_lapses: u32,
     /// The cluster's own time …
     pub(super) moment: Moment,
     /// … as it was then.
