@@ -53,7 +53,7 @@ pub(crate) enum Event {
     Connected {
         /// The cluster served from now on.
         cluster: ClusterId,
-        /// What is put in here goes to that member; dropping it ends the connection.
+        /// What is put in here goes to that member; who drops it gives the connection up.
         outbox: mpsc::UnboundedSender<FromAgent>,
     },
     /// What was assigned was kept, or could not be.

@@ -16,6 +16,7 @@ use std::pin::pin;
 use std::time::{Duration, SystemTime};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, Sleep, interval, sleep, timeout};
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 /// An agent whose loop stands still for so long says so: its word that it is alive is worth nothing any more.
@@ -56,8 +57,8 @@ struct Life {
     drawn: u64,
     /// A leader has taken it in.
     taken_in: bool,
-    /// A line over which nothing comes any more, or that is a detour, till another one stands. What it carries still says that
-    /// the agent lives: to connect anew takes long where packets are lost, longer than a node may be silent.
+    /// A line that is silent, a detour or given up, till another one stands. What it carries still says that the agent
+    /// lives: to connect anew takes long where packets are lost, longer than a node may be silent.
     old_line: Option<AbortOnDropHandle<Ended>>,
 }
 
@@ -82,6 +83,8 @@ impl Line {
         let mut life = Life { drawn: draw(), taken_in: false, old_line: None };
         let mut dialer = Dialer::new(self.servers.clone(), self.description.borrow().agent);
         let mut last_words = String::new();
+        // Sessions in a row that the agent gave up at once.
+        let mut n_spurned = 0_u32;
         loop {
             dialer.know(&self.known.borrow().members.values().cloned().collect::<Vec<_>>());
             let call = dialer.call();
@@ -96,7 +99,13 @@ impl Line {
             {
                 tracing::error!(server = call.server, reason, "refused");
             }
+            if served {
+                let is_spurned = matches!(ended, Ended::GivenUp) && served_for <= GOOD_FOR;
+                n_spurned = if is_spurned { n_spurned.saturating_add(1) } else { 0 };
+            }
             let how = match ended {
+                // One may be a leader that is deposed. More are a control plane that only an operator can mend.
+                Ended::GivenUp if n_spurned > 1 => How::Refused,
                 Ended::Elsewhere(leader) if served => How::Served(leader),
                 Ended::Silent if served => How::Silent,
                 _ if served => How::Served(None),
@@ -133,10 +142,16 @@ impl Line {
         if self.events.send(Event::Connected { cluster: served, outbox }).is_err() {
             return (Ended::GivenUp, Duration::ZERO);
         }
-        let mut writing = AbortOnDropHandle::new(tokio::spawn(write(sender, letters, pace, told, self.pulse.clone())));
+        let given_up = CancellationToken::new();
+        let writing = write(sender, letters, given_up.clone(), pace, told, self.pulse.clone());
+        let mut writing = AbortOnDropHandle::new(tokio::spawn(writing));
         let way = OptionFuture::from(call.instead_of.clone().map(|it| self.reach(it, pace)));
         let ended = tokio::select! {
             ended = &mut writing => ended.unwrap_or(Ended::GivenUp),
+            () = given_up.cancelled() => {
+                life.old_line = Some(writing);
+                Ended::GivenUp
+            }
             Some(leader) = way => {
                 life.old_line = Some(writing);
                 Ended::Elsewhere(Some(leader))
@@ -273,10 +288,12 @@ impl Line {
     }
 }
 
-/// Sends what there is to say, and signs of life; these for a while longer when nobody says anything any more.
+/// Sends what there is to say, and signs of life; these for a while longer when nobody says anything any more, which
+/// `given_up` is told.
 async fn write(
     mut sender: Sender<Stream>,
     mut letters: mpsc::UnboundedReceiver<FromAgent>,
+    given_up: CancellationToken,
     pace: Pace,
     told: bool,
     pulse: watch::Receiver<Pulse>,
@@ -291,6 +308,7 @@ async fn write(
             letter = letters.recv(), if over.is_none() => if let Some(letter) = letter {
                 letter
             } else {
+                given_up.cancel();
                 // As long as a node may be silent. Nobody can live by a line for ever that he does not hear anything on.
                 over.set(Some(sleep(Duration::from_millis(4 * pace.patience_ms))));
                 continue;

@@ -296,8 +296,8 @@ impl World {
 
     fn hang_up(&mut self, n: usize, ended: Ended) {
         if let Some(link) = self.nodes[n].link {
-            // What says nothing any more may still hear, and a detour does.
-            let is_kept = self.nodes[n].welcome && matches!(ended, Ended::Silent | Ended::Elsewhere(_));
+            // What says nothing any more may still hear, and so does a detour, or a leader that takes no report.
+            let is_kept = self.nodes[n].welcome && !matches!(ended, Ended::Unreachable | Ended::Refused);
             let gone =
                 if is_kept { self.nodes[n].old_link.replace((link, self.now)).map(|it| it.0) } else { Some(link) };
             if let Some(gone) = gone {

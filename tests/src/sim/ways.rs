@@ -1,7 +1,6 @@
 //! Which ways there are from an agent to the leader: by them it is judged whether its node may be given up.
 
 use super::network::Place;
-use super::seats::Seat;
 use super::world::World;
 use std::collections::BTreeMap;
 
@@ -9,11 +8,7 @@ impl World {
     /// Looks which ways there are from the agent of a node to the leader, and since when.
     pub(super) fn look_at_ways(&mut self, n: usize) {
         let now = self.now;
-        // An agent whose reports are not taken looks for a better leader every ten seconds: where a disk is full for long it
-        // is on its way as often as not.
-        let is_stuck = |it: &Seat| self.options.life.slower > 1 && it.full_until > now;
-        let is_awake = |it: &u64| self.seats[it].life.is_some() && self.seats[it].paused_until <= now;
-        let runs = |it: &u64| is_awake(it) && !is_stuck(&self.seats[it]);
+        let runs = |it: &u64| self.seats[it].life.is_some() && self.seats[it].paused_until <= now;
         let terms = self.seats.iter().filter_map(|(id, it)| {
             let life = it.life.as_ref().filter(|it| it.leader.is_some() && it.member.status().leading)?;
             Some((life.member.status().term, *id))
@@ -31,8 +26,7 @@ impl World {
         let members: Vec<u64> = self.seats.keys().copied().collect();
         let open = |it: &u64| {
             let way = linked(node, Place::Member(*it)) && linked(Place::Member(*it), Place::Member(leading));
-            // To pass a session on takes no room on a disk.
-            way && is_awake(it) && knows(it)
+            way && runs(it) && knows(it)
         };
         let ways: Vec<u64> = members.iter().copied().filter(open).collect();
         // Nothing is wrong that an agent could feel, but for one member that is not there.

@@ -24,7 +24,7 @@ pub(crate) const IMAGE: &str = "ekiden-agent-test:1";
 
 static AUTHORITY: LazyLock<Authority> = LazyLock::new(|| Authority::found("test", SystemTime::now()).unwrap());
 
-fn identity(role: Role) -> Identity {
+pub(crate) fn identity(role: Role) -> Identity {
     let subject = Subject { cluster: "test".to_owned(), role, since: 0 };
     Identity::new(AUTHORITY.papers(&subject, SystemTime::now()).unwrap()).unwrap()
 }

@@ -5,6 +5,7 @@ mod consul;
 mod docker;
 mod evidence;
 mod hostile;
+mod line;
 mod pods;
 mod processes;
 mod volumes;

@@ -1,0 +1,49 @@
+//! The agent's line to a leader that it will not listen to.
+
+use crate::common::{Running, Scheduler, docker_is_here, identity};
+use agent::Args;
+use api::link::{Greeting, Link};
+use cluster::agent::{FromAgent, ToAgent};
+use cluster::{NodeId, Timestamp};
+use identity::Role;
+use tokio::net::TcpListener;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn who_looks_for_a_better_leader_gives_signs_of_life_meanwhile() {
+    if !docker_is_here() {
+        return;
+    }
+    let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let servers = vec![listener.local_addr().unwrap().to_string()];
+    let _agent = Running::new(Args { servers, ..scheduler.args(dir.path()) });
+    let member = identity(Role::Member(1));
+    let greeted = async || loop {
+        let Ok(stream) = member.accept(listener.accept().await.unwrap().0).await else { continue };
+        let mut link = Link::new(stream);
+        if let Ok(Greeting::<()>::Agent { .. }) = link.receive().await {
+            return link;
+        }
+    };
+
+    let mut first = greeted().await;
+    let (cluster, node) = (scheduler.cluster, NodeId::new("test-node"));
+    first.send(&ToAgent::Welcome { cluster, node, alive_every_ms: 1_000, pace: None, gaps: vec![] }).await.unwrap();
+    for generation in [2, 1] {
+        let (assignments, forget, destroy, secrets) = Default::default();
+        let time = Timestamp(0);
+        let orders = ToAgent::Assign { generation, time, assignments, forget, destroy, more: false, secrets };
+        first.send(&orders).await.unwrap();
+    }
+
+    // It dials anew, and nobody takes it in there.
+    let mut second = std::pin::pin!(greeted());
+    let _second = loop {
+        tokio::select! {
+            biased;
+            said = first.receive::<FromAgent>() => drop(said.expect("the first line stands until there is another")),
+            link = &mut second => break link,
+        }
+    };
+    while first.receive::<FromAgent>().await.expect("a sign of life") != FromAgent::Alive {}
+}
