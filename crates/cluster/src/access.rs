@@ -201,6 +201,7 @@ impl State {
             | Command::Raise { .. }
             | Command::Register { .. }
             | Command::Lose { .. }
+            | Command::Hold { .. }
             | Command::Degrade { .. }
             | Command::FindStrangers { .. }
             | Command::Report { .. }
@@ -344,6 +345,7 @@ impl Command {
             | Self::Raise { .. }
             | Self::Register { .. }
             | Self::Lose { .. }
+            | Self::Hold { .. }
             | Self::Degrade { .. }
             | Self::FindStrangers { .. }
             | Self::Report { .. }

@@ -145,6 +145,7 @@ impl Changing<'_> {
             }
             Command::Register { node } => self.register(node),
             Command::Lose { node } => self.lose(&node),
+            Command::Hold { lost } => self.hold(lost),
             Command::Degrade { node, reason, mute, clock } => self.degrade(&node, reason, mute, clock),
             Command::Cordon { node, terms } => self.cordon(&node, terms),
             Command::Move { instances } => self.tell_to_move(&instances),

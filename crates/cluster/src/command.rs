@@ -9,7 +9,7 @@ use crate::model::{
 };
 pub use crate::rejected::{Barred, Guard, Misnamed, Refusal, Rejected, SharedService};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// One entry of the log, as every member applies it.
@@ -369,6 +369,11 @@ pub enum Command {
         /// The node.
         node: NodeId,
     },
+    /// The breaker counts these lost nodes among the silent ones, however long ago they were lost: the next leader is to do so too.
+    Hold {
+        /// The nodes; none when that is over.
+        lost: BTreeSet<NodeId>,
+    },
     /// A node's agent says whether new instances would start, and would be found.
     Degrade {
         /// The node.
@@ -486,6 +491,7 @@ impl Command {
             | Self::Raise { .. }
             | Self::Register { .. }
             | Self::Lose { .. }
+            | Self::Hold { .. }
             | Self::Degrade { .. }
             | Self::FindStrangers { .. }
             | Self::Report { .. }

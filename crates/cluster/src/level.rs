@@ -21,7 +21,8 @@ use crate::state::State;
 /// | 6 | nodes whose clocks are wrong; what comparisons of builds have shown; how many environments somebody may have, and that they sleep |
 /// | 7 | jobs stay one instance when their group is scaled |
 /// | 8 | what orphans take of their nodes; apps shun nodes on which they never became healthy |
-pub const LEVEL: u32 = 8;
+/// | 9 | which lost nodes the breaker counts |
+pub const LEVEL: u32 = 9;
 
 /// From which level on the members are in the state.
 pub const MEMBERS: u32 = 2;
@@ -92,6 +93,9 @@ pub const FOOTPRINTS: u32 = 8;
 /// From which level on an app shuns the node of an instance that never became healthy.
 pub(crate) const NEVER_HEALTHY: u32 = 8;
 
+/// From which level on a leader leaves it to the next which lost nodes the breaker counts.
+pub(crate) const HOLDS: u32 = 9;
+
 impl Command {
     /// From which level on it may be written. What members say of their own levels every program reads that has any.
     pub fn level(&self) -> u32 {
@@ -104,6 +108,7 @@ impl Command {
             | Self::RemoveMember { .. } => MEMBERS,
             Self::Degrade { clock: Some(_), .. } => CLOCKS,
             Self::FindStrangers { strangers, .. } if strangers.iter().any(|it| it.footprint.is_some()) => FOOTPRINTS,
+            Self::Hold { .. } => HOLDS,
             Self::Revoke { .. } => REVOCATIONS,
             Self::SetSecret { .. } | Self::RemoveSecret { .. } => SECRETS,
             Self::Cordon { .. } => CORDONS,

@@ -11,6 +11,8 @@
 //! in touch with the other members itself: the local health of A. Dadgar et al., "Lifeguard" (2018).
 
 use crate::alarms::Alarms;
+use crate::command::Command;
+use crate::level::HOLDS;
 use crate::model::{Moment, NodeId, Timestamp};
 use crate::state::State;
 use crate::work;
@@ -109,14 +111,17 @@ impl Liveness {
         let ago = |at| Some(moment.since_ms(at)).filter(|it| *it < TOGETHER_MS);
         let when = |at| Some(Timestamp(now.0.saturating_sub(ago(at)?)));
         let lost = state.nodes().filter_map(|it| Some((it.id().clone(), when(it.lost_at()?)?)));
+        let find_ms = find_ms.max(loss_after_ms);
+        // The breaker may have to hold again when all have had their time.
+        let counted = state.lost_together.iter().map(|it| (it.clone(), now.plus_ms(find_ms)));
         let mut res = Self {
             loss_after_ms,
-            find_ms: find_ms.max(loss_after_ms),
+            find_ms,
             heard: BTreeMap::new(),
             suspects: BTreeMap::new(),
             alarms: Alarms::default(),
             silent: BTreeSet::new(),
-            given_up: lost.collect(),
+            given_up: lost.chain(counted).collect(),
             n_own_lapses: 0,
             leading_since: now,
             judged_at: now,
@@ -170,6 +175,20 @@ impl Liveness {
     /// Whether so many nodes are silent that none is given up.
     pub const fn breaker_open(&self) -> bool {
         self.breaker_open
+    }
+
+    /// What the log lacks for the next leader to hold those who are held now: beside the nodes that are left they may be few.
+    pub fn legacy(&self, state: &State) -> Option<Command> {
+        let counts = |node: &&NodeId| {
+            let is_recent = self.given_up.get(node).is_some_and(|at| self.judged_at < at.plus_ms(TOGETHER_MS));
+            is_recent && state.node(node).is_some_and(|it| it.is_lost())
+        };
+        let lost: BTreeSet<NodeId> = if self.breaker_open {
+            self.given_up.keys().filter(counts).cloned().collect()
+        } else {
+            state.lost_together.iter().filter(counts).cloned().collect()
+        };
+        (state.level() >= HOLDS && !state.lost_together.iter().eq(&lost)).then_some(Command::Hold { lost })
     }
 
     /// Those that were silent for too long, also after they were given up.
@@ -262,10 +281,15 @@ impl Liveness {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::{Command, Entry, Principal};
+    use crate::command::{Entry, Principal};
     use crate::testing;
 
     const LOSS_AFTER_MS: u64 = 10_000;
+
+    fn write(state: &mut State, command: Command, now: u64) {
+        let (index, time, moment) = (state.index() + 1, Timestamp(now), Moment(now));
+        state.apply(Entry { index, time, moment, principal: Principal::Leader, command }).expect("it is news");
+    }
 
     #[test]
     fn at_rest_nodes_are_looked_at_when_their_time_may_be_over_not_at_each_tick() {
@@ -356,14 +380,7 @@ mod tests {
     fn one_that_was_lost_before_and_speaks_again_is_none_of_those_that_are_there() {
         let mut state = testing::cluster_of(6);
         let nodes: Vec<NodeId> = state.nodes().map(|it| it.id().clone()).collect();
-        let entry = Entry {
-            index: state.index() + 1,
-            time: Timestamp(1),
-            moment: Moment(1),
-            principal: Principal::Leader,
-            command: Command::Lose { node: nodes[0].clone() },
-        };
-        state.apply(entry).expect("it is lost");
+        write(&mut state, Command::Lose { node: nodes[0].clone() }, 1);
         let mut liveness = Liveness::new(&state, LOSS_AFTER_MS, 0, Timestamp(0), Moment(0));
         for now in (100..=60_000).step_by(100) {
             for node in &nodes[..3] {
@@ -392,6 +409,7 @@ mod tests {
     /// `office_ms`.
     fn lost_of(silent_from: &[u64], (until, office_ms): (u64, u64)) -> (Vec<u64>, bool) {
         let mut cluster = testing::cluster_of(silent_from.len() as u64);
+        write(&mut cluster, Command::Raise { level: HOLDS }, 1);
         let nodes: Vec<NodeId> = cluster.nodes().map(|it| it.id().clone()).collect();
         let mut liveness = Liveness::new(&cluster, LOSS_AFTER_MS, 0, Timestamp(0), Moment(0));
         let mut lost_at = Vec::new();
@@ -403,10 +421,11 @@ mod tests {
                 liveness.hear(node.clone(), Timestamp(now));
             }
             for node in liveness.lost(&cluster, Timestamp(now)) {
-                let (index, time, moment) = (cluster.index() + 1, Timestamp(now), Moment(now));
-                let command = Command::Lose { node };
-                cluster.apply(Entry { index, time, moment, principal: Principal::Leader, command }).unwrap();
+                write(&mut cluster, Command::Lose { node }, now);
                 lost_at.push(now);
+            }
+            if let Some(legacy) = liveness.legacy(&cluster) {
+                write(&mut cluster, legacy, now);
             }
         }
         (lost_at, liveness.breaker_open())
@@ -416,10 +435,9 @@ mod tests {
     fn most_nodes_are_not_given_up_one_after_the_other_either() {
         const STAY: u64 = u64::MAX;
         let hour = 3_600_000;
-        // Each falls silent before the one before it is given up, or long after it; and under another leader, who does not know
-        // for how long somebody was held.
+        // Each falls silent before the one before it is given up, or long after it; and under one leader after the other.
         for (apart, until, office) in
-            [(2_000, 600_000, hour), (7_500, 600_000, hour), (20_000, 600_000, hour), (20_000, 180_000, 93_000)]
+            [(2_000, 600_000, hour), (7_500, 600_000, hour), (20_000, 600_000, hour), (20_000, 600_000, 93_000)]
         {
             let silent = [80_000, 80_000 + apart, 80_000 + 2 * apart, STAY, STAY];
             let (lost_at, is_open) = lost_of(&silent, (until, office));
@@ -429,6 +447,34 @@ mod tests {
         assert!(lost_at.len() <= 3 && is_open, "of six: {lost_at:?}");
         let (lost_at, is_open) = lost_of(&[80_000, 200_000, 320_000, STAY, STAY], (600_000, hour));
         assert_eq!((lost_at.len(), is_open), (3, false), "they have nothing to do with each other: {lost_at:?}");
+    }
+
+    #[test]
+    fn the_log_is_told_once_whom_the_breaker_counts_and_once_that_it_is_over() {
+        let written = |level| {
+            let mut cluster = testing::cluster_of(5);
+            write(&mut cluster, Command::Raise { level }, 1);
+            let nodes: Vec<NodeId> = cluster.nodes().map(|it| it.id().clone()).collect();
+            let mut liveness = Liveness::new(&cluster, LOSS_AFTER_MS, 0, Timestamp(0), Moment(0));
+            let mut written = Vec::new();
+            for now in (500..=600_000).step_by(500) {
+                // Two are lost; the third is held, and comes back.
+                let away = [80_000..u64::MAX, 80_000..u64::MAX, 100_000..300_000, 0..0, 0..0];
+                for (node, _) in nodes.iter().zip(away).filter(|it| !it.1.contains(&now)) {
+                    liveness.hear(node.clone(), Timestamp(now));
+                }
+                for node in liveness.lost(&cluster, Timestamp(now)) {
+                    write(&mut cluster, Command::Lose { node }, now);
+                }
+                if let Some(legacy) = liveness.legacy(&cluster) {
+                    write(&mut cluster, legacy, now);
+                    written.push((now, cluster.lost_together.len()));
+                }
+            }
+            written
+        };
+        assert_eq!(written(HOLDS), [(104_500, 2), (359_500, 0)]);
+        assert_eq!(written(HOLDS - 1), [], "not all members would read it");
     }
 
     #[test]
@@ -443,9 +489,7 @@ mod tests {
                 liveness.hear(node.clone(), Timestamp(now));
             }
             for node in liveness.lost(&cluster, Timestamp(now)) {
-                let (index, time, moment) = (cluster.index() + 1, Timestamp(now), Moment(now));
-                let command = Command::Lose { node };
-                cluster.apply(Entry { index, time, moment, principal: Principal::Leader, command }).unwrap();
+                write(&mut cluster, Command::Lose { node }, now);
                 n_lost += 1;
             }
         }
@@ -457,9 +501,7 @@ mod tests {
         let mut cluster = testing::cluster_of(5);
         let nodes: Vec<NodeId> = cluster.nodes().map(|it| it.id().clone()).collect();
         for node in &nodes[..2] {
-            let (index, command) = (cluster.index() + 1, Command::Lose { node: node.clone() });
-            let (time, moment) = (Timestamp(1), Moment(1));
-            cluster.apply(Entry { index, time, moment, principal: Principal::Leader, command }).unwrap();
+            write(&mut cluster, Command::Lose { node: node.clone() }, 1);
         }
         // The log has said nothing since.
         let mut liveness = Liveness::new(&cluster, LOSS_AFTER_MS, 0, Timestamp(0), Moment(36_000_000));

@@ -115,6 +115,9 @@ pub struct State {
     /// Whether all members have this state.
     #[serde(default, skip_serializing_if = "Comparison::is_none")]
     pub(crate) comparison: Comparison,
+    /// The lost nodes that the breaker counts among the silent ones, however long ago they were lost.
+    #[serde(default, skip_serializing_if = "OrdSet::is_empty")]
+    pub(crate) lost_together: OrdSet<NodeId>,
     /// What the backups did not have from which the cluster was restored.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) gaps: Vec<Gap>,
@@ -143,7 +146,7 @@ impl PartialEq for State {
             && (self.moment, self.newest_version) == (other.moment, other.newest_version)
             && self.apps == other.apps
             && self.instances == other.instances
-            && self.nodes == other.nodes
+            && (&self.nodes, &self.lost_together) == (&other.nodes, &other.lost_together)
             && self.deployments == other.deployments
             && self.active == other.active
             && (&self.groups, &self.tree, &self.graves) == (&other.groups, &other.tree, &other.graves)

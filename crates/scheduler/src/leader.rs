@@ -162,6 +162,8 @@ impl Leader {
             rise
         } else if let Some(members) = self.new_members(state) {
             Command::AddMembers { members }
+        } else if let Some(legacy) = self.liveness.legacy(state) {
+            legacy
         } else {
             // What is under way is not in the state yet, and must not be asked for again.
             let room = LOSING_MAX.saturating_sub(self.losing.len());

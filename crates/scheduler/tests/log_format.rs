@@ -346,6 +346,7 @@ fn commands() -> Vec<(&'static str, Command)> {
         Command::Revoke { agent: 5 },
         Command::Register { node: node() },
         Command::Lose { node: node_id.clone() },
+        Command::Hold { lost: [node_id.clone()].into() },
         Command::Degrade { node: node_id.clone(), reason: Some("disk full".to_owned()), mute: None, clock: None },
         Command::RemoveNode { node: node_id.clone() },
         Command::Cordon {
@@ -504,6 +505,7 @@ fn name(command: &Command) -> &'static str {
         Command::Revoke { .. } => "revoke",
         Command::Register { .. } => "register",
         Command::Lose { .. } => "lose",
+        Command::Hold { .. } => "hold",
         Command::Degrade { .. } => "degrade",
         Command::RemoveNode { .. } => "remove_node",
         Command::Cordon { .. } => "cordon",

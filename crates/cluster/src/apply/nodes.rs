@@ -10,6 +10,7 @@ use crate::model::{
     Resources,
 };
 use imbl::{OrdMap, OrdSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl Changing<'_> {
@@ -103,6 +104,14 @@ impl Changing<'_> {
         }
         let (since, moment) = (self.time(), self.now());
         self.put_node_and_tell(Node { status: NodeStatus::Lost { since, moment }, ..Node::clone(&node) });
+        Ok(())
+    }
+
+    pub(super) fn hold(&mut self, lost: BTreeSet<NodeId>) -> Result<(), Rejected> {
+        if self.state.lost_together.iter().eq(&lost) {
+            return Err(Rejected::Nothing);
+        }
+        self.state.lost_together = lost.into_iter().collect();
         Ok(())
     }
 
