@@ -111,22 +111,20 @@ impl Liveness {
         let ago = |at| Some(moment.since_ms(at)).filter(|it| *it < TOGETHER_MS);
         let when = |at| Some(Timestamp(now.0.saturating_sub(ago(at)?)));
         let lost = state.nodes().filter_map(|it| Some((it.id().clone(), when(it.lost_at()?)?)));
-        let find_ms = find_ms.max(loss_after_ms);
-        // The breaker may have to hold again when all have had their time.
-        let counted = state.lost_together.iter().map(|it| (it.clone(), now.plus_ms(find_ms)));
         let mut res = Self {
             loss_after_ms,
-            find_ms,
+            find_ms: find_ms.max(loss_after_ms),
             heard: BTreeMap::new(),
             suspects: BTreeMap::new(),
             alarms: Alarms::default(),
             silent: BTreeSet::new(),
-            given_up: lost.chain(counted).collect(),
+            given_up: lost.collect(),
             n_own_lapses: 0,
             leading_since: now,
             judged_at: now,
             breaker_open: false,
         };
+        res.listen_anew(state, now);
         state.nodes().for_each(|it| res.expect(it.id()));
         res
     }
@@ -200,11 +198,7 @@ impl Liveness {
     pub fn lost(&mut self, state: &State, now: Timestamp) -> Vec<NodeId> {
         if now.since_ms(self.judged_at) > OWN_PAUSE_MS.min(self.loss_after_ms / 4) {
             // The silence may have been ours.
-            self.leading_since = now;
-            self.suspects.clear();
-            for node in std::mem::take(&mut self.silent) {
-                self.expect(&node);
-            }
+            self.listen_anew(state, now);
         }
         self.judged_at = now;
         for node in self.alarms.due(now) {
@@ -253,6 +247,17 @@ impl Liveness {
         // Until the log has it they are given up again and again.
         self.given_up.extend(lost.iter().map(|it| (it.clone(), now)));
         lost
+    }
+
+    /// Forgives all silence until now.
+    fn listen_anew(&mut self, state: &State, now: Timestamp) {
+        self.leading_since = now;
+        self.suspects.clear();
+        for node in std::mem::take(&mut self.silent) {
+            self.expect(&node);
+        }
+        // The breaker may have to hold again when all have had their time.
+        self.given_up.extend(state.lost_together.iter().map(|it| (it.clone(), now.plus_ms(self.find_ms))));
     }
 
     /// Until when a node may be silent.
@@ -451,13 +456,13 @@ mod tests {
 
     #[test]
     fn the_log_is_told_once_whom_the_breaker_counts_and_once_that_it_is_over() {
-        let written = |level| {
+        let written = |level, paused: std::ops::Range<u64>| {
             let mut cluster = testing::cluster_of(5);
             write(&mut cluster, Command::Raise { level }, 1);
             let nodes: Vec<NodeId> = cluster.nodes().map(|it| it.id().clone()).collect();
             let mut liveness = Liveness::new(&cluster, LOSS_AFTER_MS, 0, Timestamp(0), Moment(0));
             let mut written = Vec::new();
-            for now in (500..=600_000).step_by(500) {
+            for now in (500..=600_000).step_by(500).filter(|it| !paused.contains(it)) {
                 // Two are lost; the third is held, and comes back.
                 let away = [80_000..u64::MAX, 80_000..u64::MAX, 100_000..300_000, 0..0, 0..0];
                 for (node, _) in nodes.iter().zip(away).filter(|it| !it.1.contains(&now)) {
@@ -473,8 +478,9 @@ mod tests {
             }
             written
         };
-        assert_eq!(written(HOLDS), [(104_500, 2), (359_500, 0)]);
-        assert_eq!(written(HOLDS - 1), [], "not all members would read it");
+        assert_eq!(written(HOLDS, 0..0), [(104_500, 2), (359_500, 0)]);
+        assert_eq!(written(HOLDS, 120_000..240_000), written(HOLDS, 0..0), "the leader stands still meanwhile");
+        assert_eq!(written(HOLDS - 1, 0..0), [], "not all members would read it");
     }
 
     #[test]
