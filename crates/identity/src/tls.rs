@@ -78,7 +78,8 @@ pub(crate) fn server(papers: &Papers) -> Result<Arc<ServerConfig>, Error> {
 
 /// Dials a member, `host:port`: this one, or any.
 pub(crate) async fn connect(config: Arc<ClientConfig>, address: &str, member: Option<u64>) -> io::Result<Stream> {
-    let stream = tcp::reach(&Vec::from_iter(lookup_host(address).await?)).await?;
+    let addresses: Vec<_> = lookup_host(address).await?.collect();
+    let stream = tcp::reach(&addresses).await?;
     Ok(Stream(TlsConnector::from(config).connect(meant(member), stream).await?.into()))
 }
 

@@ -182,7 +182,7 @@ impl Options {
     }
 
     /// Has every tenth world begin with an earlier version, each of them in turn, and certificates run out in another tenth.
-    /// Nothing is drawn for it, so that the seeds that once showed a bug tell their stories still.
+    /// Nothing is drawn for it, so that all other seeds tell the same stories with it and without.
     pub fn age(&mut self, seed: u64) {
         match seed % 10 {
             6 => self.first_level = MEMBERS + (seed / 10) as u32 % (LEVEL - MEMBERS),

@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn what_befalls_one_other_member_is_one_lapse_at_most() {
+    fn the_loss_of_one_other_member_is_one_lapse_at_most() {
         assert_eq!(n_lapses(&[(0, &[]), (1, &[2, 3])]), 0, "a start");
         assert_eq!(n_lapses(&[(2, &[2]), (1, &[2, 3])]), 0, "the office is handed over");
         assert_eq!(n_lapses(&[(2, &[2]), (2, &[]), (1, &[3])]), 1, "the leader is dead");

@@ -271,7 +271,7 @@ impl Line {
                 wire::put_messages(&mut bytes, &mut backlog.messages);
             }
             if let Some(message) = backlog.snapshot.take() {
-                // It would begin anew on another connection.
+                // It would begin anew on another connection, and nobody says when the last of it has arrived.
                 let _ = stream.set_user_timeout(TIMEOUT);
                 snapshot = Some(wire::put_snapshot(&mut bytes, message));
             }
@@ -285,7 +285,6 @@ impl Line {
             written?;
             if snapshot.take_if(|it| it.is_empty()).is_some() {
                 (self.inbox)(News::SnapshotSent(self.hello.to, true));
-                stream.set_user_timeout(STALL_MAX)?;
             }
             if gone && backlog.is_empty() && snapshot.is_none() {
                 return Ok(Gone);
