@@ -18,6 +18,8 @@ pub(super) struct Haste {
 struct Failures {
     delay_ms: u64,
     last_at: u64,
+    /// When the last one failed that is older than all that is known.
+    older_failed_at: u64,
     /// No launch before that.
     until: u64,
     /// So many plans have not waited, one after the other.
@@ -81,11 +83,15 @@ impl Haste {
         }
         let (policy, now) = (&app.current.spec.policy, taken.after.moment().0);
         let launched = after.launched.0;
-        // Of an older one it is not known whether it was one of several that something took with it.
+        let known = self.failures.entry(app.id.clone()).or_default();
+        // Of an older one it is not known whether it was one of several that something took with it, and so neither of those
+        // that were launched before it failed.
         if launched <= self.since {
+            known.older_failed_at = now;
+        }
+        if launched <= known.older_failed_at {
             return;
         }
-        let known = self.failures.entry(app.id.clone()).or_default();
         // One of several: no try of its own.
         if known.delay_ms > 0 && launched <= known.last_at && now > launched + known.delay_ms {
             return;

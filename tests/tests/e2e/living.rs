@@ -34,7 +34,7 @@ fn a_version_that_ends_soon_or_is_healthy_for_a_moment_only_replaces_nobody_and_
     }
     let dev = Dev::start(&["--min-live", "3s"]);
     let cluster = dev.cluster();
-    let before: Vec<String> = cluster.deploy(&impatient(json!({}))).into_iter().map(|it| it.id).collect();
+    let before: Vec<String> = cluster.deploy(&web(APP, 2)).into_iter().map(|it| it.id).collect();
 
     // Without health checks, and with them: either way it is there for a moment, and gone.
     for fields in [

@@ -18,7 +18,7 @@ pub(super) struct Touch {
     led: Option<Led>,
     /// When the last message of raft came from each.
     heard: BTreeMap<u64, u64>,
-    is_in_touch: bool,
+    hears_enough: bool,
     lapses: Lapses,
 }
 
@@ -35,7 +35,7 @@ struct Led {
 impl Touch {
     pub(super) fn new(heartbeat_ticks: u64) -> Self {
         let gap_max = 2 * heartbeat_ticks + 1;
-        Self { gap_max, led: None, heard: BTreeMap::new(), is_in_touch: false, lapses: Lapses::default() }
+        Self { gap_max, led: None, heard: BTreeMap::new(), hears_enough: false, lapses: Lapses::default() }
     }
 
     /// Takes note of a message; `leader` is who leads as far as this member knows.
@@ -63,8 +63,8 @@ impl Touch {
         self.set(2 * (n_heard + 1) > voters.len(), now);
     }
 
-    fn set(&mut self, is_in_touch: bool, now: Timestamp) {
-        if std::mem::replace(&mut self.is_in_touch, is_in_touch) && !is_in_touch {
+    fn set(&mut self, hears_enough: bool, now: Timestamp) {
+        if std::mem::replace(&mut self.hears_enough, hears_enough) && !hears_enough {
             self.lapses.note(now);
         }
     }
