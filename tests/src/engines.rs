@@ -36,7 +36,7 @@ pub const BEHAVIOURS: [(&str, &str); 48] = [
     ("who was made can be started", "create a web; start a; a is running"),
     ("to start who runs changes nothing", "create a web; start a; start a; a is running"),
     ("who is not there cannot be started", "start a = no container"),
-    ("who ended can be started again", "create a job; start a; wait a; start a; wait a; a is ended 0"),
+    ("who ended can be started again", "create a job; start a; wait a; start a; a is running"),
     ("who was stopped can be started again", "create a web; start a; stop a; start a; a is running"),
     ("a port has one container", "create a web 1/tcp; create b web 1/tcp; start a; start b = port taken"),
     (

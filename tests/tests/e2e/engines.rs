@@ -46,7 +46,8 @@ impl Real {
             "web" => (self.image, "trap 'exit 143' TERM; while :; do sleep 0.05; done"),
             "slow" => (self.image, "trap '' TERM; while :; do sleep 0.05; done"),
             "crash" => (self.image, "sleep 0.2; exit 1"),
-            "job" => (self.image, "sleep 0.2"),
+            // Long enough to be seen running on a busy machine.
+            "job" => (self.image, "sleep 3"),
             "greedy" => (self.image, "x=x; while :; do x=$x$x; done"),
             // Nobody listens there, which is known at once.
             "missing" => ("127.0.0.1:1/missing:1", ""),
