@@ -12,7 +12,8 @@ const { default: Provider } = await import(pathToFileURL(`${packages}/node_modul
 /** In which groups people are; others are in none. */
 const GROUPS = { anna: ["all", "pay"], ben: ["all"] };
 
-const key = generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey.export({ format: "jwk" });
+// Encoded as it is made: Node 20 hangs for ever when it collects the job that made a key during that key's `export()`.
+const { privateKey: key } = generateKeyPairSync("rsa", { modulusLength: 2048, privateKeyEncoding: { format: "jwk" } });
 const provider = new Provider(issuer, {
   clients: [
     {
