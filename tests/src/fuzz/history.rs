@@ -163,6 +163,10 @@ fn rarer(state: &State, dice: &mut Dice) -> (Principal, Command) {
         18 => Command::Cordon { node, terms: force.then(CordonTerms::default) },
         19 => return (Principal::Agent(node.clone()), degraded(node, n)),
         20 => return (Principal::Agent(node.clone()), found(state, node, instance, n)),
+        21 if force => {
+            let lost = state.nodes().take(n).map(|it| it.id().clone()).collect();
+            return (Principal::Leader, Command::Hold { lost });
+        }
         21 => Command::RemoveOrphans { instances: instance.into_iter().collect() },
         22 => return (Principal::Leader, grown(state, n)),
         23 => {
