@@ -7,7 +7,7 @@ use crate::members::Known;
 use crate::state::draw;
 use api::link::{Greeting, Link, Receiver, Sender};
 use cluster::agent::{
-    Call, DETOUR_MS, Dialer, Ended as How, FromAgent, Input, PROTOCOL, Pace, Parts, ToAgent, hand_over,
+    Call, DETOUR_MS, Dialer, Ended as How, FromAgent, GOOD_FOR_MS, Input, PROTOCOL, Pace, Parts, ToAgent, hand_over,
 };
 use cluster::{ClusterId, NodeDescription};
 use futures::future::OptionFuture;
@@ -21,9 +21,6 @@ use tokio_util::task::AbortOnDropHandle;
 
 /// An agent whose loop stands still for so long says so: its word that it is alive is worth nothing any more.
 const STANDS_STILL_FOR: Duration = Duration::from_secs(10);
-
-/// A session of this length says that what went wrong before is over.
-const GOOD_FOR: Duration = Duration::from_secs(2);
 
 /// What is said of the node at each connection; versions become known later than the rest.
 pub(crate) type Description = watch::Receiver<NodeDescription>;
@@ -83,29 +80,22 @@ impl Line {
         let mut life = Life { drawn: draw(), taken_in: false, old_line: None };
         let mut dialer = Dialer::new(self.servers.clone(), self.description.borrow().agent);
         let mut last_words = String::new();
-        // Sessions in a row that the agent gave up at once.
-        let mut n_spurned = 0_u32;
         loop {
             dialer.know(&self.known.borrow().members.values().cloned().collect::<Vec<_>>());
-            let call = dialer.call();
-            let (ended, served_for) = self.connect(&call, &mut dialer, &mut life).await;
-            if served_for > GOOD_FOR {
+            let (mut call, begun) = (dialer.call(), Instant::now());
+            let (ended, served) = self.connect(&mut call, &mut dialer, &mut life).await;
+            let took_ms = begun.elapsed().as_millis() as u64;
+            if served && took_ms > GOOD_FOR_MS {
                 last_words.clear();
             }
             let words = ended.to_string();
-            let served = served_for > Duration::ZERO;
             if let Ended::Refused(reason) = &ended
                 && words != last_words
             {
                 tracing::error!(server = call.server, reason, "refused");
             }
-            if served {
-                let is_spurned = matches!(ended, Ended::GivenUp) && served_for <= GOOD_FOR;
-                n_spurned = if is_spurned { n_spurned.saturating_add(1) } else { 0 };
-            }
             let how = match ended {
-                // One may be a leader that is deposed. More are a control plane that only an operator can mend.
-                Ended::GivenUp if n_spurned > 1 => How::Refused,
+                Ended::GivenUp if served => How::GivenUp,
                 Ended::Elsewhere(leader) if served => How::Served(leader),
                 Ended::Silent if served => How::Silent,
                 _ if served => How::Served(None),
@@ -113,7 +103,7 @@ impl Line {
                 Ended::Elsewhere(leader) => How::Elsewhere(leader),
                 Ended::Connect(_) | Ended::Broken(_) | Ended::Silent | Ended::GivenUp => How::Unreachable,
             };
-            let pause = dialer.ended(&call, how);
+            let pause = dialer.ended(&call, how, took_ms);
             // Every member in turn, and the same words once.
             if words != last_words && dialer.failures() as usize > dialer.n_servers() {
                 tracing::warn!(
@@ -127,20 +117,19 @@ impl Line {
         }
     }
 
-    /// One connection, from its greeting to its end; and how long it served.
-    async fn connect(&self, call: &Call, dialer: &mut Dialer, life: &mut Life) -> (Ended, Duration) {
+    /// One connection, from its greeting to its end; and whether it served.
+    async fn connect(&self, call: &mut Call, dialer: &mut Dialer, life: &mut Life) -> (Ended, bool) {
         let (link, served, told) = match self.greet(call, dialer, life).await {
             Ok(it) => it,
-            Err(ended) => return (ended, Duration::ZERO),
+            Err(ended) => return (ended, false),
         };
         (life.taken_in, life.old_line) = (true, None);
         let pace = dialer.pace();
-        let begun = Instant::now();
         tracing::info!(server = call.server, cluster = %served, relayed = call.instead_of.is_some(), "taken in by the leader");
         let (sender, receiver) = link.split();
         let (outbox, letters) = mpsc::unbounded_channel();
         if self.events.send(Event::Connected { cluster: served, outbox }).is_err() {
-            return (Ended::GivenUp, Duration::ZERO);
+            return (Ended::GivenUp, false);
         }
         let given_up = CancellationToken::new();
         let writing = write(sender, letters, given_up.clone(), pace, told, self.pulse.clone());
@@ -163,7 +152,7 @@ impl Line {
         };
         tracing::info!(server = call.server, reason = %ended, "the line to the leader ended");
         let _ = self.events.send(Event::Input(Input::Disconnected));
-        (ended, begun.elapsed().max(Duration::from_millis(1)))
+        (ended, true)
     }
 
     /// Waits until a leader can be reached that could not be.
@@ -180,7 +169,7 @@ impl Line {
     /// Introduces the agent; returns who took it in, and whether its pace was told.
     async fn greet(
         &self,
-        call: &Call,
+        call: &mut Call,
         dialer: &mut Dialer,
         life: &Life,
     ) -> Result<(Link<Stream>, ClusterId, bool), Ended> {
@@ -219,7 +208,7 @@ impl Line {
             };
             patience.as_mut().reset(Instant::now() + Duration::from_millis(pace.patience_ms));
             match answer {
-                ToAgent::Welcome { cluster, pace, gaps, .. } => {
+                ToAgent::Welcome { cluster, pace, gaps, direct, .. } => {
                     // INV-F1: an agent serves one cluster for ever; its containers are that one's.
                     if let Some(known) = known.filter(|it| *it != cluster) {
                         return Err(Ended::Refused(format!(
@@ -228,6 +217,9 @@ impl Line {
                         )));
                     }
                     dialer.keep_pace(pace.unwrap_or(Pace::of(10_000)));
+                    if direct {
+                        call.met_leader();
+                    }
                     if self.events.send(Event::Input(Input::Restored { gaps })).is_err() {
                         return Err(Ended::GivenUp);
                     }

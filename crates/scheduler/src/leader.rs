@@ -108,7 +108,8 @@ impl Leader {
     pub fn suspect(&mut self, state: &State, link: &str, silent_ms: u64, clock: Timestamp) {
         let loss_after_ms = self.settings.node_loss_after_ms;
         let rest_ms = Liveness::at_least_ms(loss_after_ms).saturating_sub(silent_ms);
-        let rest_ms = rest_ms.max(Pace::of(loss_after_ms).seek_ms());
+        // Its agent keeps the pace of that leader.
+        let rest_ms = rest_ms.max(Pace::of(loss_after_ms.max(state.settings().node_loss_after_ms)).seek_ms());
         let host = link.rsplit_once(':').map_or(link, |it| it.0).trim_matches(['[', ']']);
         for node in state.nodes().filter(|it| it.description.address == host) {
             self.liveness.suspect(node.id().clone(), clock.plus_ms(rest_ms));
@@ -278,7 +279,7 @@ mod tests {
         };
         let address = &state.nodes().next().expect("three").description.address;
         assert_eq!(lost_at(&format!("{address}:4800"), 1_100), Some(3_900), "the rest of its time");
-        assert_eq!(lost_at(&format!("{address}:4800"), 4_000), Some(3_000), "the time to find a leader");
+        assert_eq!(lost_at(&format!("{address}:4800"), 4_000), Some(1_750), "the time to find a leader");
         assert_eq!(lost_at("elsewhere:4800", 1_100), Some(10_000));
     }
 

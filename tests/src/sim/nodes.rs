@@ -51,6 +51,7 @@ pub(super) struct NodeSeat {
     said_at: u64,
     dialer: Dialer,
     call: Option<Call>,
+    /// When the call began, or when the next one is due.
     dial_at: u64,
     /// The ways from its agent to the leader, each by term and by the member that is dialled, and since when it could
     /// have taken them.
@@ -277,8 +278,8 @@ impl World {
         node.link = None;
         let ended = match ended {
             Ended::Elsewhere(leader) if node.welcome => Ended::Served(leader),
-            Ended::Silent if node.welcome => Ended::Silent,
-            Ended::Silent => Ended::Unreachable,
+            Ended::Silent | Ended::GivenUp if node.welcome => ended,
+            Ended::Silent | Ended::GivenUp => Ended::Unreachable,
             _ if node.welcome => Ended::Served(None),
             ended => ended,
         };
@@ -286,7 +287,7 @@ impl World {
         let what = format!("{ended:?}");
         let call = node.call.take();
         if let Some(call) = &call {
-            node.dial_at = self.now + node.dialer.ended(call, ended);
+            node.dial_at = self.now + node.dialer.ended(call, ended, self.now - node.dial_at);
         }
         self.say(format_args!("n{n}: {what} after {call:?}"));
         if was_welcome {
@@ -317,7 +318,7 @@ impl World {
         let node = &mut self.nodes[n];
         let call = node.dialer.call();
         let (member, relay) = (member_at(&call.server), call.instead_of.is_some());
-        node.call = Some(call);
+        (node.call, node.dial_at) = (Some(call), self.now);
         node.link = Some(link);
         node.welcome = false;
         node.parts = Parts::default();
@@ -399,7 +400,10 @@ impl World {
                 self.let_go(link);
                 self.line_ended(n, Ended::Refused);
             }
-            ToAgent::Welcome { cluster, pace, .. } => {
+            ToAgent::Welcome { cluster, pace, direct, .. } => {
+                if let Some(call) = node.call.as_mut().filter(|_| direct) {
+                    call.met_leader();
+                }
                 (node.welcome, node.looked_at) = (true, self.now);
                 let old = node.old_link.take();
                 node.life.1 = true;
@@ -470,7 +474,7 @@ impl World {
             Output::Strangers { strangers } => self.agent_sends(n, FromAgent::Strangers { strangers }),
             Output::Reconnect { reason } => {
                 self.say(format_args!("n{n} wants another connection: {reason}"));
-                self.hang_up(n, Ended::Served(None));
+                self.hang_up(n, Ended::GivenUp);
             }
             Output::Save => self.nodes[n].save_due = true,
             Output::Note(note) => self.say(format_args!("n{n} notes {note:?}")),

@@ -254,6 +254,7 @@ async fn serve(
             alive_every_ms: 1_000,
             pace: None,
             gaps: Vec::new(),
+            direct: true,
         };
         link.send(&welcome).await.unwrap();
         while changes.try_recv().is_ok() {}

@@ -28,7 +28,8 @@ async fn who_looks_for_a_better_leader_gives_signs_of_life_meanwhile() {
 
     let mut first = greeted().await;
     let (cluster, node) = (scheduler.cluster, NodeId::new("test-node"));
-    first.send(&ToAgent::Welcome { cluster, node, alive_every_ms: 1_000, pace: None, gaps: vec![] }).await.unwrap();
+    let welcome = ToAgent::Welcome { cluster, node, alive_every_ms: 1_000, pace: None, gaps: vec![], direct: true };
+    first.send(&welcome).await.unwrap();
     for generation in [2, 1] {
         let (assignments, forget, destroy, secrets) = Default::default();
         let time = Timestamp(0);

@@ -16,6 +16,9 @@ const AGAIN_MS: u64 = 100;
 /// come back ([`crate::claims`]): of two that were refused for being copies, the one that was there comes first.
 const AFTER_REFUSAL_MS: u64 = 2_000;
 
+/// A session of this length says that what went wrong before is over, milliseconds.
+pub const GOOD_FOR_MS: u64 = 2_000;
+
 /// An agent whose session another member passes on looks so often whether it can reach the leader itself, milliseconds.
 pub const DETOUR_MS: u64 = 60_000;
 
@@ -32,8 +35,11 @@ pub struct Dialer {
     /// Who was not there just now: nothing came any more over their lines, or they could not be reached. Until they
     /// answer, or another line stands.
     silent: BTreeSet<String>,
-    /// The last one who was asked answered, and knew of no leader.
-    awaits_election: bool,
+    /// The last one who was asked answered, and led to no leader: what is left of the pause until the next one that
+    /// answers is asked, milliseconds.
+    pause_left_ms: Option<u64>,
+    /// Sessions in a row that the agent gave up at once.
+    n_spurned: u32,
     failures: u32,
     pace: Pace,
     random: u64,
@@ -47,6 +53,14 @@ struct Server {
     is_member: bool,
     /// It has just fallen silent, or is none and did not answer: it is left out when its turn comes, once.
     rests: bool,
+    /// Nothing came from it the last time.
+    was_away: bool,
+}
+
+impl Server {
+    fn new(address: &str, is_member: bool) -> Self {
+        Self { address: address.to_owned(), is_member, rests: !is_member, was_away: false }
+    }
 }
 
 /// One attempt.
@@ -60,6 +74,13 @@ pub struct Call {
     named_by: Option<String>,
 }
 
+impl Call {
+    /// The one who was dialled leads itself, perhaps since this very moment: the line is no detour, whatever was asked for.
+    pub fn met_leader(&mut self) {
+        self.instead_of = None;
+    }
+}
+
 /// How an attempt ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ended {
@@ -67,6 +88,8 @@ pub enum Ended {
     Served(Option<String>),
     /// It took the agent in, and later nothing came over the line any more.
     Silent,
+    /// It took the agent in, and the agent would not go on with it.
+    GivenUp,
     /// It could not be reached, or did not answer.
     Unreachable,
     /// It does not lead; this one does, if it knows.
@@ -79,7 +102,7 @@ impl Dialer {
     /// One for these members, of which there is at least one. `seed` differs from agent to agent: agents of one
     /// machine room do not dial in step.
     pub fn new(servers: Vec<String>, seed: u64) -> Self {
-        let all = servers.iter().map(|it| Server { address: it.clone(), is_member: true, rests: false }).collect();
+        let all = servers.iter().map(|it| Server::new(it, true)).collect();
         let (named, pace) = (servers, Pace::UNTOLD);
         let mut it = Self {
             named,
@@ -87,7 +110,8 @@ impl Dialer {
             turn: 0,
             next: None,
             silent: BTreeSet::new(),
-            awaits_election: false,
+            pause_left_ms: None,
+            n_spurned: 0,
             failures: 0,
             pace,
             random: seed | 1,
@@ -102,16 +126,12 @@ impl Dialer {
             return;
         }
         let others = self.named.iter().filter(|it| !members.contains(it));
-        let all: Vec<(&String, bool)> =
-            members.iter().map(|it| (it, true)).chain(others.map(|it| (it, false))).collect();
-        if !all.iter().copied().eq(self.servers.iter().map(|it| (&it.address, it.is_member))) {
-            let server = |(address, is_member): (&String, bool)| Server {
-                address: address.clone(),
-                is_member,
-                rests: !is_member,
-            };
-            self.servers = all.into_iter().map(server).collect();
-        }
+        let all = members.iter().map(|it| (it, true)).chain(others.map(|it| (it, false)));
+        let server = |(address, is_member): (&String, bool)| {
+            let known = self.servers.iter().find(|it| it.address == *address && it.is_member == is_member);
+            known.cloned().unwrap_or_else(|| Server::new(address, is_member))
+        };
+        self.servers = all.map(server).collect();
     }
 
     /// How many may be members.
@@ -147,15 +167,25 @@ impl Dialer {
         })
     }
 
-    /// Takes note of how an attempt ended; returns the pause before the next one, milliseconds.
-    pub fn ended(&mut self, call: &Call, ended: Ended) -> u64 {
-        let awaited_election = std::mem::replace(&mut self.awaits_election, ended == Ended::Elsewhere(None));
+    /// Takes note of how an attempt ended, `took_ms` after it began; returns the pause before the next one, milliseconds.
+    pub fn ended(&mut self, call: &Call, ended: Ended, took_ms: u64) -> u64 {
+        let pause_left_ms = self.pause_left_ms.take();
+        let is_away = matches!(ended, Ended::Silent | Ended::Unreachable);
+        self.servers.iter_mut().filter(|it| it.address == call.server).for_each(|it| it.was_away = is_away);
         self.silent.remove(&call.server);
         match ended {
             Ended::Served(leader) => {
                 self.begin_anew();
                 self.next = leader.map(|server| Call { server, instead_of: None, named_by: None });
                 return self.some_of(AGAIN_MS);
+            }
+            Ended::GivenUp => {
+                let n_spurned = if took_ms <= GOOD_FOR_MS { self.n_spurned.saturating_add(1) } else { 0 };
+                // One may be a leader that is deposed. More are a control plane that only an operator can mend.
+                let ended = if n_spurned > 1 { Ended::Refused } else { Ended::Served(None) };
+                let pause_ms = self.ended(call, ended, took_ms);
+                self.n_spurned = n_spurned;
+                return pause_ms;
             }
             Ended::Silent => {
                 self.begin_anew();
@@ -183,9 +213,9 @@ impl Dialer {
                     self.next = Some(Call { server: follower.clone(), instead_of, named_by: None });
                     return 0;
                 }
-                // One pause is enough between two who answer.
-                if awaited_election {
-                    return 0;
+                // One pause is enough between two who answer, and to wait in vain is a part of it.
+                if let Some(left_ms) = pause_left_ms {
+                    return left_ms.saturating_sub(took_ms);
                 }
             }
             // It was named by one who was told so, and names another: they do not know yet. Or it cannot pass on.
@@ -202,14 +232,25 @@ impl Dialer {
         }
         let pause = AGAIN_MS.saturating_mul(1 << self.failures.min(10)).min(self.pace.pause_max_ms);
         self.failures = self.failures.saturating_add(1);
-        self.some_of(pause)
+        let pause = self.some_of(pause);
+        if is_away {
+            return pause;
+        }
+        // What the operator has named may be another name of one who is away.
+        let put_off = if self.next_in_turn().is_some_and(|it| it.was_away || !it.is_member) { pause } else { 0 };
+        self.pause_left_ms = Some(put_off);
+        pause - put_off
+    }
+
+    fn next_in_turn(&self) -> Option<&Server> {
+        self.servers.iter().cycle().skip(self.turn + 1).take(self.servers.len()).find(|it| !it.rests)
     }
 
     /// A line has stood, for who knows how long: how members were before says nothing any more.
     fn begin_anew(&mut self) {
-        self.failures = 0;
+        (self.failures, self.n_spurned) = (0, 0);
         self.silent.clear();
-        self.servers.iter_mut().filter(|it| it.is_member).for_each(|it| it.rests = false);
+        self.servers.iter_mut().for_each(|it| it.rests = !it.is_member);
     }
 
     /// Half of it and more.
@@ -230,6 +271,7 @@ impl Dialer {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::agent::pace::SLACK_MS;
 
     fn dialer() -> Dialer {
         Dialer::new(["a", "b", "c"].map(str::to_owned).to_vec(), 7)
@@ -242,15 +284,14 @@ mod tests {
         while calls.len() < 20 {
             let call = dialer.call();
             calls.push(call.clone());
-            let ended = if !reached.contains(&call.server.as_str()) {
-                took_ms += dialer.pace().connect_ms;
-                Ended::Unreachable
+            let (ended, waited_ms) = if !reached.contains(&call.server.as_str()) {
+                (Ended::Unreachable, dialer.pace().connect_ms)
             } else if call.server == leader || call.instead_of.is_some() {
                 return (calls, took_ms);
             } else {
-                Ended::Elsewhere(Some(leader.to_owned()))
+                (Ended::Elsewhere(Some(leader.to_owned())), 0)
             };
-            took_ms += dialer.ended(&call, ended);
+            took_ms += waited_ms + dialer.ended(&call, ended, waited_ms);
         }
         panic!("no session after {calls:?}");
     }
@@ -281,13 +322,13 @@ mod tests {
             for other in ["a", "b", "c"].iter().filter(|it| *it != leader) {
                 let mut dialer = Dialer::new(["a", "b", "c"].map(str::to_owned).to_vec(), seed);
                 let (calls, _) = find(&mut dialer, &["a", "b", "c"], leader);
-                assert_eq!(dialer.ended(calls.last().expect("one that led somewhere"), Ended::Silent), 0);
+                assert_eq!(dialer.ended(calls.last().expect("one that led somewhere"), Ended::Silent, 0), 0);
                 let (calls, took_ms) = find(&mut dialer, &[other], leader);
                 assert!(took_ms <= dialer.pace().connect_ms + AGAIN_MS, "{took_ms} ms for one that is away: {calls:?}");
                 let last = calls.last().expect("one that led somewhere");
                 assert_eq!(last.instead_of.as_deref(), Some(*leader), "{calls:?}");
                 // It can be reached again.
-                dialer.ended(last, Ended::Served(last.instead_of.clone()));
+                dialer.ended(last, Ended::Served(last.instead_of.clone()), 0);
                 let call = dialer.call();
                 assert_eq!((call.server.as_str(), call.instead_of), (*leader, None));
             }
@@ -300,7 +341,7 @@ mod tests {
         let (calls, _) = find(&mut dialer, &["b"], "a");
         let relayed = calls.last().expect("one that led somewhere");
         assert_eq!((&*relayed.server, relayed.instead_of.as_deref()), ("b", Some("a")));
-        assert_eq!(dialer.ended(relayed, Ended::Silent), 0);
+        assert_eq!(dialer.ended(relayed, Ended::Silent, 0), 0);
         let (calls, took_ms) = find(&mut dialer.clone(), &["a"], "a");
         assert_eq!((calls.len(), took_ms), (1, 0), "{calls:?}");
         // It is still away: that was asked once.
@@ -317,7 +358,7 @@ mod tests {
             dialer.keep_pace(pace);
             // The successor was away when the line to the leader began, long ago.
             let (calls, _) = find(&mut dialer, &["a", "c"], "a");
-            let mut now_ms = dialer.ended(calls.last().expect("one that led somewhere"), Ended::Silent);
+            let mut now_ms = dialer.ended(calls.last().expect("one that led somewhere"), Ended::Silent, 0);
             loop {
                 let call = dialer.call();
                 assert_eq!(call.instead_of, None, "seed {seed}");
@@ -327,11 +368,76 @@ mod tests {
                     "b" => break,
                     _ => Ended::Elsewhere(Some("b".to_owned())),
                 };
-                now_ms += if ended == Ended::Unreachable { pace.connect_ms } else { 0 };
-                now_ms += dialer.ended(&call, ended);
+                let took_ms = if ended == Ended::Unreachable { pace.connect_ms } else { 0 };
+                now_ms += took_ms + dialer.ended(&call, ended, took_ms);
             }
-            assert!(now_ms - elected_ms <= pace.pause_max_ms + pace.connect_ms, "at {now_ms} for {elected_ms}");
+            assert!(now_ms - elected_ms <= pace.seek_ms() - SLACK_MS, "at {now_ms} for {elected_ms}");
         }
+    }
+
+    #[test]
+    fn so_it_is_after_a_vain_detour_and_where_members_have_other_names_too() {
+        let (pace, members) = (Pace::of(4_000), ["b", "a", "c"].map(str::to_owned));
+        for (seed, elected_ms) in (0..).zip((0..8_000).step_by(7)) {
+            let named = if seed % 2 == 0 { ["a", "b", "c"] } else { ["a.example", "b.example", "c.example"] };
+            let mut dialer = Dialer::new(named.map(str::to_owned).to_vec(), seed);
+            dialer.keep_pace(pace);
+            dialer.know(&["a", "b", "c"].map(str::to_owned));
+            let (calls, _) = find(&mut dialer, &["a", "b", "c"], "a");
+            dialer.ended(calls.last().expect("one that led somewhere"), Ended::Silent, 60_000);
+            dialer.know(&members);
+            let follower = dialer.call();
+            let mut now_ms = dialer.ended(&follower, Ended::Elsewhere(Some("a".to_owned())), 0);
+            loop {
+                let call = dialer.call();
+                let (ended, took_ms) = match call.server.as_str() {
+                    "a" | "a.example" => (Ended::Unreachable, pace.connect_ms),
+                    _ if now_ms < elected_ms => (Ended::Elsewhere(None), 0),
+                    _ => break,
+                };
+                now_ms += took_ms + dialer.ended(&call, ended, took_ms);
+            }
+            assert!(now_ms - elected_ms <= pace.seek_ms() - SLACK_MS, "at {now_ms} for {elected_ms}");
+        }
+    }
+
+    #[test]
+    fn a_member_that_refuses_connections_at_once_saves_the_others_no_pause() {
+        let mut dialer = dialer();
+        let (mut n_asked, mut now_ms) = (0, 0);
+        while n_asked < 100 {
+            let call = dialer.call();
+            let ended = if call.server == "a" { Ended::Unreachable } else { Ended::Elsewhere(None) };
+            n_asked += u64::from(call.server != "a");
+            now_ms += dialer.ended(&call, ended, 0);
+        }
+        assert!(now_ms >= n_asked * dialer.pace().pause_max_ms / 2, "{n_asked} times in {now_ms} ms");
+    }
+
+    #[test]
+    fn who_was_to_pass_a_session_on_and_leads_itself_stands_in_for_nobody() {
+        let mut dialer = dialer();
+        let mut call = find(&mut dialer, &["b"], "a").0.pop().expect("one that led somewhere");
+        call.met_leader();
+        dialer.ended(&call, Ended::Silent, 60_000);
+        assert_eq!(dialer.next, None, "the leader before is not the first to be asked");
+    }
+
+    #[test]
+    fn who_gives_up_one_session_after_the_other_comes_again_as_seldom_as_one_who_is_refused() {
+        let mut dialer = dialer();
+        let mut waits_long = |ended, took_ms| {
+            let call = dialer.call();
+            dialer.ended(&call, ended, took_ms) >= AFTER_REFUSAL_MS / 2
+        };
+        assert!(!waits_long(Ended::GivenUp, 10), "that leader may have been deposed");
+        assert!(!waits_long(Ended::Elsewhere(Some("a".to_owned())), 1));
+        assert!(waits_long(Ended::GivenUp, 10));
+        assert!(waits_long(Ended::GivenUp, 10));
+        assert!(!waits_long(Ended::GivenUp, GOOD_FOR_MS + 1), "that one was good for a while");
+        assert!(!waits_long(Ended::GivenUp, 10));
+        assert!(!waits_long(Ended::Served(None), 10));
+        assert!(!waits_long(Ended::GivenUp, 10), "not in a row");
     }
 
     #[test]
@@ -339,8 +445,8 @@ mod tests {
         let mut dialer = dialer();
         let (calls, _) = find(&mut dialer, &["b", "c"], "a");
         let relayed = calls.last().expect("one that led somewhere");
-        assert!(dialer.clone().ended(relayed, Ended::Elsewhere(Some("a".to_owned()))) > 0, "it cannot pass on");
-        assert_eq!(dialer.ended(relayed, Ended::Elsewhere(Some("x".to_owned()))), 0);
+        assert!(dialer.clone().ended(relayed, Ended::Elsewhere(Some("a".to_owned())), 0) > 0, "it cannot pass on");
+        assert_eq!(dialer.ended(relayed, Ended::Elsewhere(Some("x".to_owned())), 0), 0);
         assert_eq!(dialer.call().server, "x");
     }
 
@@ -348,9 +454,9 @@ mod tests {
     fn who_fell_silent_before_the_last_line_is_not_passed_over() {
         let mut dialer = dialer();
         let (calls, _) = find(&mut dialer, &["b"], "a");
-        dialer.ended(calls.last().expect("one that b passed on"), Ended::Silent);
+        dialer.ended(calls.last().expect("one that b passed on"), Ended::Silent, 0);
         let (calls, _) = find(&mut dialer, &["a"], "a");
-        dialer.ended(calls.last().expect("one to the leader"), Ended::Silent);
+        dialer.ended(calls.last().expect("one to the leader"), Ended::Silent, 0);
         let next = BTreeSet::from([dialer.call().server, dialer.call().server]);
         assert_eq!(Vec::from_iter(next), ["b", "c"]);
     }
@@ -359,7 +465,7 @@ mod tests {
     fn the_only_member_is_dialled_again() {
         let mut dialer = Dialer::new(vec!["a".to_owned()], 7);
         let call = dialer.call();
-        dialer.ended(&call, Ended::Silent);
+        dialer.ended(&call, Ended::Silent, 0);
         assert_eq!(dialer.call().server, "a");
     }
 
@@ -371,7 +477,7 @@ mod tests {
             dialer.keep_pace(Pace::of(10_000));
             dialer.know(&members());
             let first = dialer.call();
-            dialer.ended(&first, Ended::Served(None));
+            dialer.ended(&first, Ended::Served(None), 0);
             dialer.know(&members());
             let (calls, took_ms) = find(&mut dialer, &["x", "y", "z"], leader);
             assert!(calls.iter().all(|it| members().contains(&it.server)), "{calls:?}");
@@ -386,10 +492,10 @@ mod tests {
     fn a_leader_that_was_named_is_dialled_at_once_and_a_storm_of_names_is_not_followed() {
         let mut dialer = dialer();
         let first = dialer.call();
-        assert_eq!(dialer.ended(&first, Ended::Elsewhere(Some("x".to_owned()))), 0);
+        assert_eq!(dialer.ended(&first, Ended::Elsewhere(Some("x".to_owned())), 0), 0);
         let named = dialer.call();
         assert_eq!(named.server, "x");
-        assert!(dialer.ended(&named, Ended::Elsewhere(Some(first.server.clone()))) > 0, "two that name each other");
+        assert!(dialer.ended(&named, Ended::Elsewhere(Some(first.server.clone())), 0) > 0, "two that name each other");
         assert_ne!(dialer.call().server, "x");
     }
 
@@ -401,15 +507,15 @@ mod tests {
         for _ in 0..12 {
             let call = dialer.call();
             seen.insert(call.server.clone());
-            last = dialer.ended(&call, Ended::Elsewhere(None));
+            last = dialer.ended(&call, Ended::Elsewhere(None), 0);
             assert!(last <= dialer.pace().pause_max_ms);
         }
         assert_eq!(seen.len(), 3);
         assert!(last >= dialer.pace().pause_max_ms / 2);
         let call = dialer.call();
-        assert!(dialer.ended(&call, Ended::Served(None)) <= AGAIN_MS, "what went well is not held against anybody");
+        assert!(dialer.ended(&call, Ended::Served(None), 0) <= AGAIN_MS, "what went well is not held against anybody");
         let call = dialer.call();
-        dialer.ended(&call, Ended::Served(Some("x".to_owned())));
+        dialer.ended(&call, Ended::Served(Some("x".to_owned())), 0);
         assert_eq!(dialer.call().server, "x", "a deposed leader knows who follows");
     }
 }

@@ -29,7 +29,7 @@ mod volumes;
 mod tests;
 
 pub use bounds::{bound_observations, bound_text};
-pub use dial::{Call, DETOUR_MS, Dialer, Ended};
+pub use dial::{Call, DETOUR_MS, Dialer, Ended, GOOD_FOR_MS};
 pub use effect::{Done, Get, Input, Keeping, Kept, Listed, Listing, Maker, Note, Output, Probe, Saved, SavedInstance};
 pub use health::{Answer, Checks, Outcome};
 pub use machine::{Agent, Counts, Runs, Settings};

@@ -19,7 +19,7 @@ pub struct Pace {
 }
 
 /// What messages, a slow processor and the ticks of timers may add to a way back, milliseconds.
-const SLACK_MS: u64 = 500;
+pub(super) const SLACK_MS: u64 = 500;
 
 /// The shortest silence after which nodes may be given up, milliseconds.
 const LEAST_LOSS_MS: u64 = 2_000;
@@ -50,14 +50,15 @@ impl Pace {
     /// answering for at most `step_down_ms`.
     pub const fn find_ms(&self, step_down_ms: u64) -> u64 {
         let noticed = if self.patience_ms > step_down_ms { self.patience_ms } else { step_down_ms };
-        // Where it cannot reach the leader itself, that takes it one attempt more.
-        noticed + self.seek_ms() + self.connect_ms
+        // A pause, a member that is not known to be away, and a leader that it cannot reach itself.
+        noticed + self.pause_max_ms + 2 * self.connect_ms + SLACK_MS
     }
 
-    /// So long an agent that has noticed takes to find a leader that it can reach, past one member who is dead,
-    /// milliseconds.
+    /// So long an agent that has noticed takes to find a leader that it can reach, past the one that has fallen
+    /// silent, milliseconds: it dials that one while it pauses.
     pub const fn seek_ms(&self) -> u64 {
-        self.pause_max_ms + self.connect_ms + SLACK_MS
+        let longer = if self.pause_max_ms > self.connect_ms { self.pause_max_ms } else { self.connect_ms };
+        longer + SLACK_MS
     }
 }
 

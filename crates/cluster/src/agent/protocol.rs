@@ -192,6 +192,9 @@ pub enum ToAgent {
         /// restored from a backup that did not have it.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         gaps: Vec<Gap>,
+        /// No other member has passed the session on, though the agent may have asked for that.
+        #[serde(default)]
+        direct: bool,
     },
     /// This member does not lead: ask there, or, if it does not know either, another member.
     Elsewhere {

@@ -235,8 +235,13 @@ async fn an_agent_that_reaches_a_follower_only_is_served_through_it() {
     let mut asks = hello(&follower_at, false).await;
     assert_eq!(next(&mut asks).await, ToAgent::Elsewhere { leader: Some(link_of(leader)) });
 
+    // Who is asked to pass a session on may have come to lead meanwhile.
+    let mut direct = hello(&link_of(leader), true).await;
+    assert!(matches!(next(&mut direct).await, ToAgent::Welcome { direct: true, .. }));
+
     let mut relayed = hello(&follower_at, true).await;
-    assert!(matches!(next(&mut relayed).await, ToAgent::Welcome { .. }));
+    assert!(matches!(next(&mut relayed).await, ToAgent::Welcome { direct: false, .. }));
+    drop(direct);
     let ToAgent::Assign { generation, more: false, .. } = next(&mut relayed).await else { panic!("assignments") };
     relayed.send(&FromAgent::Obeys { generation, time: None }).await.unwrap();
     assert_eq!(said(&mut relayed).await, ToAgent::Alive);

@@ -144,6 +144,7 @@ impl Sessions {
                     alive_every_ms: self.pace.alive_every_ms,
                     pace: Some(self.pace),
                     gaps: state.gaps().to_vec(),
+                    direct: !session.passed_on,
                 });
                 session.news.all = true;
                 session.keeps = true;

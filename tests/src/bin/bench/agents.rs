@@ -99,7 +99,7 @@ async fn taken_in(leader: &str, identity: &Identity, n: usize) -> (Link<Stream>,
         if let Ok(Ok(it)) = timeout(GREETED_WITHIN, greet(leader, identity, n)).await {
             return it;
         }
-        let pause_ms = dialer.ended(&call, Ended::Unreachable);
+        let pause_ms = dialer.ended(&call, Ended::Unreachable, 0);
         tokio::time::sleep(Duration::from_millis(pause_ms)).await;
     }
 }

@@ -80,7 +80,7 @@ fn node_without_power(lab: &Lab, round: u64) -> Duration {
 }
 
 /// The machine whose member leads.
-fn leader(lab: &Lab) -> u64 {
+pub(super) fn leader(lab: &Lab) -> u64 {
     eventually("there is a leader", seconds(30), || {
         let said = lab.ask("GET", "/v2/leader", &Value::Null)?;
         let host = text(&said["leader"]).to_owned();

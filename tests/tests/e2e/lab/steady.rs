@@ -1,5 +1,6 @@
 //! What is bad and costs nobody an instance: `make failover`. A node that is given up too soon is a storm of new containers.
 
+use super::failover::leader;
 use super::{Lab, N, does, web};
 use crate::harness::cluster::{list, text};
 use crate::harness::wait::figure;
@@ -70,4 +71,18 @@ fn a_bad_network_and_a_machine_that_is_busy_cost_nobody_an_instance() {
         &format!("machines stood still for {STILL_FOR:?}"),
         "ten times, leaders among them, and nobody was replaced",
     );
+    // The agent beside a leader that falls silent is waited for least of all.
+    for round in 0..3 {
+        thread::sleep(WELL_FOR);
+        let it = leader(&lab);
+        // Not the shell that starts it, whose words are the same.
+        let signal = |name: &str| does(&format!("in {it} pkill -{name} -f ^[^[:space:]]*ekiden.server"));
+        signal("STOP");
+        thread::sleep(seconds(5));
+        signal("CONT");
+        eventually("all is well again", seconds(60), || lab.trouble());
+        assert_ne!(leader(&lab), it, "it has not hung");
+        assert_eq!(instances(&lab), before, "a leader hung on a machine that was well, round {round}");
+    }
+    figure("a leader hung for 5s on a machine that was well", "three times, and nobody was replaced");
 }
