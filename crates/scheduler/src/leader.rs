@@ -16,6 +16,10 @@ pub struct Leader {
     settings: Settings,
     agenda: Agenda,
     liveness: Liveness,
+    /// The nodes that are not lost, as far as that was noted.
+    living: BTreeSet<NodeId>,
+    /// The monotonic clock's time at the last tick.
+    clock: Timestamp,
     /// The apps of the plan that was proposed and is not answered yet. There is never a second one: it would be made
     /// from a state without the first.
     under_way: Option<Vec<AppId>>,
@@ -96,6 +100,8 @@ impl Leader {
             settings,
             agenda: Agenda::everything(state),
             liveness: Liveness::new(state, loss_after_ms, find_ms, clock, moment),
+            living: living(state),
+            clock,
             under_way: None,
             asked: false,
             losing: BTreeSet::new(),
@@ -120,8 +126,14 @@ impl Leader {
     pub fn note<'a>(&mut self, state: &State, events: impl IntoIterator<Item = &'a Event>) {
         for event in events {
             self.n_noted = self.n_noted.saturating_add(weight(event));
-            if let Event::NodeChanged { node } = event {
-                self.liveness.expect(node.id());
+            match event {
+                Event::NodeChanged { node } if node.is_lost() => drop(self.living.remove(node.id())),
+                Event::NodeRemoved { node } => drop(self.living.remove(node)),
+                // To be registered is a sign of life, and the only one under that name where the line has broken since.
+                Event::NodeChanged { node } if self.living.insert(node.id().clone()) => {
+                    self.liveness.hear(node.id().clone(), self.clock);
+                }
+                _ => {}
             }
             self.agenda.note(state, std::slice::from_ref(event));
         }
@@ -130,6 +142,8 @@ impl Leader {
     /// Looks at everything again: what happened was not heard of.
     pub fn note_gap(&mut self, state: &State) {
         self.agenda = Agenda::everything(state);
+        let before = std::mem::replace(&mut self.living, living(state));
+        self.living.difference(&before).for_each(|it| self.liveness.hear(it.clone(), self.clock));
         state.nodes().for_each(|it| self.liveness.expect(it.id()));
         self.n_noted = MUCH;
     }
@@ -154,6 +168,7 @@ impl Leader {
     /// What the leader wants in the log because time passed; to be asked several times a second. `clock` is the
     /// monotonic clock's time, `now` the cluster's own.
     pub fn tick(&mut self, state: &State, clock: Timestamp, now: Moment) -> Vec<Ask> {
+        self.clock = clock;
         let lost = self.liveness.lost(state, clock);
         let command = if state.cluster() == ClusterId::default() {
             Command::Found { cluster: self.beginning.cluster }
@@ -243,6 +258,10 @@ impl Leader {
     }
 }
 
+fn living(state: &State) -> BTreeSet<NodeId> {
+    state.nodes().filter(|it| !it.is_lost()).map(|it| it.id().clone()).collect()
+}
+
 /// About how many instances there are to think about after an event.
 fn weight(event: &Event) -> usize {
     match event {
@@ -281,6 +300,37 @@ mod tests {
         assert_eq!(lost_at(&format!("{address}:4800"), 1_100), Some(3_900), "the rest of its time");
         assert_eq!(lost_at(&format!("{address}:4800"), 4_000), Some(1_750), "the time to find a leader");
         assert_eq!(lost_at("elsewhere:4800", 1_100), Some(10_000));
+    }
+
+    #[test]
+    fn a_node_whose_line_breaks_while_it_is_registered_has_its_whole_time() {
+        let newcomer = cluster_of(2).nodes().last().map(|it| (*it.description).clone()).expect("two");
+        for misses_events in [false, true] {
+            let mut state = cluster_of(1);
+            let first = state.nodes().map(|it| it.id().clone()).next().expect("one");
+            let start = (Timestamp(0), Moment(0));
+            let mut leader = Leader::new(&state, Beginning::default(), Settings::default(), 0, start);
+            let mut lost_at = Vec::new();
+            for clock in (100..60_000).step_by(100) {
+                leader.hear(first.clone(), Timestamp(clock));
+                let mut asked = leader.tick(&state, Timestamp(clock), state.moment()).into_iter();
+                let command = if let Some(ask) = asked.find(|it| matches!(it, Ask::Lose(_))) {
+                    lost_at.push(clock);
+                    leader.answered(&ask, state.moment());
+                    ask.command()
+                } else if clock % 20_000 == 0 {
+                    // At first it is new, then it is back.
+                    Command::Register { node: newcomer.clone() }
+                } else {
+                    continue;
+                };
+                let (index, time, moment) = (state.index() + 1, Timestamp(clock), Moment(clock));
+                let entry = Entry { index, time, moment, principal: Principal::Leader, command };
+                let events = state.apply(entry).expect("it is applied").events;
+                if misses_events { leader.note_gap(&state) } else { leader.note(&state, &events) }
+            }
+            assert_eq!(lost_at, [30_000, 50_000]);
+        }
     }
 
     #[test]
