@@ -34,7 +34,7 @@ pub(super) enum Fault {
     Loss(u64),
     /// What it is sent comes a fifth of a second late.
     Delay(u64),
-    /// There is no room on the disk that its member and its agent write to.
+    /// There is no room on the disk that its member and its agent write to, and its Consul all but its Raft log.
     Disk(u64),
     /// The clock that its member sees is a day ahead.
     Clock(u64),
@@ -50,7 +50,7 @@ pub(super) enum Fault {
     ConsulHangs(u64),
     /// Its Consul is killed.
     Consul(u64),
-    /// Its Consul is killed, and comes back with nothing.
+    /// Its Consul is killed, and comes back without the services and checks that it was told of.
     ConsulWiped(u64),
 }
 

@@ -66,6 +66,7 @@ fn an_empty_machine_takes_the_place_of_one_that_is_lost_for_good() {
         // A new machine under the old one's name and address, with nothing on it.
         let own = lab.own(lost);
         fs::remove_file(format!("{own}/disk.img")).expect("its disk");
+        fs::remove_dir_all(format!("{own}/raft")).expect("its Consul's log");
         fs::remove_dir_all(format!("{own}/docker")).expect("its engine's images");
         does(&format!("on {lost}"));
         eventually("its engine answers", seconds(60), || engine_answers(&lab, lost));

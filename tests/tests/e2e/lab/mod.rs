@@ -183,8 +183,11 @@ impl Lab {
             Tool::Faketime.path().display()
         );
         let consul_program = Tool::Consul.path().display().to_string();
+        // Consul's Raft log is not on the disk that fills. Consul 1.8 takes an entry for stored that it could not store, and
+        // never starts again with the gap that this leaves (hashicorp/raft, issue 429).
         let boot = format!(
             "#!/bin/bash\nagain() {{ while :; do \"$@\" >>{own}/$name.log 2>&1; sleep 0.5; done; }}\n\
+             mkdir -p {own}/raft {disk}/consul && ln -sfn {own}/raft {disk}/consul/raft\n\
              name=consul; again {consul_program} agent -config-file {own}/consul.json &\n\
              name=agent; again sh -c \"[ -e {disk}/agent.ready ] && exec {program} agent --config {own}/agent.toml\" &\n\
              export {clock}\n\
