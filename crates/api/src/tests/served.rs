@@ -173,10 +173,13 @@ async fn who_has_connected_before_the_server_ends_is_answered() {
     let connected: Vec<std::net::TcpStream> = connected.collect();
     served.shutdown.cancel();
     while TcpStream::connect(served.address).await.is_ok() {}
+    // All ask before anybody waits for his answer: their time for it is short, and runs for all at once.
+    for mut stream in &connected {
+        std::io::Write::write_all(&mut stream, get("/ping", "").as_bytes()).unwrap();
+    }
     for stream in connected {
         stream.set_nonblocking(true).unwrap();
         let mut stream = TcpStream::from_std(stream).unwrap();
-        stream.write_all(get("/ping", "").as_bytes()).await.unwrap();
         assert!(read_all(&mut stream).await.starts_with("HTTP/1.1 200"));
     }
     tokio::time::timeout(Duration::from_secs(5), served.task).await.unwrap().unwrap().unwrap();
