@@ -6,6 +6,8 @@
 # Where scripts/setup puts the programs that the tests run.
 TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ekiden/bin
 export PATH := $(TOOLS):$(PATH):/usr/sbin
+# Builds tests in a sixth of the time. Who has a wrapper of his own keeps it.
+export RUSTC_WRAPPER ?= $(CURDIR)/scripts/rustc
 # What the tests use; where all of it is there, no test may be skipped.
 TESTED_WITH := build package docker consul prometheus python schemathesis dig curl busybox chromium node openid registry rsyslog faketime
 # Most tests wait, for containers or for a condition: there is one more of them at once than there are cores.
