@@ -121,16 +121,6 @@ impl Drop for Real {
     }
 }
 
-/// On a busy machine the engine hears of one end in twenty before it hears that memory was wanting, and keeps no reason then.
-/// The simulated one always knows: a line that fails by that alone is played again.
-fn play_for_real(n: usize, image: &'static str, line: &str) -> Result<(), String> {
-    let once = || play(&mut Real::new(n, image), line);
-    (0..4).fold(once(), |before, _| match before {
-        Err(error) if error.ends_with("is ended 137, out of memory: ended 137") => once(),
-        other => other,
-    })
-}
-
 #[test]
 fn the_real_engine_does_as_the_simulated_one() {
     if !have(&[Tool::Docker, Tool::Busybox]) {
@@ -144,7 +134,7 @@ fn the_real_engine_does_as_the_simulated_one() {
                 loop {
                     let next = lines.lock().expect("nobody panics with it").next();
                     let Some((n, (what, line))) = next else { return };
-                    if let Err(error) = play_for_real(n, image, line) {
+                    if let Err(error) = play(&mut Real::new(n, image), line) {
                         otherwise.lock().expect("nobody panics with it").push(format!("{what}: {error}"));
                     }
                 }

@@ -78,9 +78,12 @@ async fn ends_are_told_apart() {
     let mut no_program = app("unused");
     no_program.run.cmd = None;
     no_program.run.args = vec!["/bin/none".into()];
+    let mut oom = app("x=aaaaaaaaaaaaaaaa; while true; do x=$x$x; done");
+    oom.run.resources.memory_bytes = 8 << 20;
     let cases = [
         (app("exit 0"), EndKind::Finished, "exited with code 0"),
         (app("exit 3"), EndKind::Failed, "exited with code 3"),
+        (oom, EndKind::OutOfMemory, "killed by the kernel"),
         (missing, EndKind::NotStarted, "image ekiden-no-such-image:1"),
         (app("sleep 1000"), EndKind::NotStarted, "address already in use"),
         (bad_volume, EndKind::NotStarted, "volumes_allowed names none"),
@@ -101,39 +104,12 @@ async fn ends_are_told_apart() {
         assert_eq!(end.kind, *kind);
         assert!(end.message.contains(message), "{:?} should say {message:?}", end.message);
     }
-    wait_for("what failed starts leave to go", || scheduler.containers().len() == 2).await;
+    wait_for("what failed starts leave to go", || scheduler.containers().len() == 3).await;
     for (instance, ..) in launched {
         scheduler.stop(instance);
         wait_for("removal", || scheduler.is_removed(instance)).await;
     }
     assert_eq!(scheduler.containers(), [] as [&str; 0]);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_end_for_want_of_memory_is_told_where_the_engine_knows_of_it() {
-    if !docker_is_here() {
-        return;
-    }
-    let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
-    let _agent = Running::new(scheduler.args(dir.path()));
-    let mut greedy = app("x=aaaaaaaaaaaaaaaa; while true; do x=$x$x; done");
-    greedy.run.resources.memory_bytes = 8 << 20;
-    // On a busy machine the engine hears of one end in twenty before it hears why, and keeps no reason then.
-    for _ in 0..5 {
-        let assignment = scheduler.launch(greedy.clone());
-        let instance = assignment.instance;
-        scheduler.assign(&[assignment]);
-        let end = scheduler.ended(instance).await;
-        let (_, knows) = docker(&["inspect", "--format", "{{.State.OOMKilled}}", &instance.to_string()]);
-        scheduler.stop(instance);
-        wait_for("removal", || scheduler.is_removed(instance)).await;
-        if knows == "true" {
-            assert_eq!(end.kind, EndKind::OutOfMemory);
-            return assert!(end.message.contains("killed by the kernel"), "{end:?}");
-        }
-        assert_eq!((knows.as_str(), end.exit_code), ("false", Some(137)), "{end:?}");
-    }
-    panic!("the engine never knew that memory was wanting");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
