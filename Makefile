@@ -6,7 +6,7 @@
 # Where scripts/setup puts the programs that the tests run.
 TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ekiden/bin
 export PATH := $(TOOLS):$(PATH):/usr/sbin
-# Builds tests in a sixth of the time. Who has a wrapper of his own keeps it.
+# Builds tests in a third of the time. Who has a wrapper of his own keeps it.
 export RUSTC_WRAPPER ?= $(CURDIR)/scripts/rustc
 # What the tests use; where all of it is there, no test may be skipped.
 TESTED_WITH := build package docker consul prometheus python schemathesis dig curl busybox chromium node openid registry rsyslog faketime
