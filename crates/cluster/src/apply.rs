@@ -40,7 +40,7 @@ pub use versions::KEPT_VERSIONS;
 
 use crate::command::{Applied, Command, Entry, Principal, Rejected};
 use crate::event::Event;
-use crate::level::TOLD_ONCE;
+use crate::level::{BLAMELESS, TOLD_ONCE};
 use crate::model::{
     App, AppId, Cause, ClusterId, Comparison, Condition, Deployment, DeploymentId, EndKind, Failing, Failure, Fallen,
     Goal, Instance, InstanceId, Moment, Node, NodeId, Outcome, PathId, Reservation, Settings, StopReason, Sum,
@@ -414,9 +414,14 @@ impl Changing<'_> {
             evidence: None,
         }));
         if app.is_current(instance) {
-            // Before, an app of fifty instances whose engine ended waited for minutes when the next one failed.
-            if self.state.level() < TOLD_ONCE || !app.backoff.is_told(instance.launched, now) {
-                app.backoff = app.backoff.after_failure(&app.current.spec.policy, instance.launched, now);
+            let (level, policy, launched) = (self.state.level(), &app.current.spec.policy, instance.launched);
+            // Else an app of fifty instances whose engine ended would wait for minutes when the next one fails.
+            let is_told = level >= TOLD_ONCE && app.backoff.is_told(launched, now);
+            // Who vanishes at each start is held back all the same.
+            let is_blameless =
+                level >= BLAMELESS && kind == EndKind::Vanished && app.backoff.is_outlived(policy, launched, now);
+            if !is_told && !is_blameless {
+                app.backoff = app.backoff.after_failure(policy, launched, now);
             }
             app.standing.failed(Fallen::of(instance, app.asks(instance).0, kind, now), (time, now));
         }

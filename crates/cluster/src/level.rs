@@ -22,7 +22,8 @@ use crate::state::State;
 /// | 7 | jobs stay one instance when their group is scaled |
 /// | 8 | what orphans take of their nodes; apps shun nodes on which they never became healthy |
 /// | 9 | which lost nodes the breaker counts |
-pub const LEVEL: u32 = 9;
+/// | 10 | instances that end with their machine do not delay their app |
+pub const LEVEL: u32 = 10;
 
 /// From which level on the members are in the state.
 pub const MEMBERS: u32 = 2;
@@ -95,6 +96,9 @@ pub(crate) const NEVER_HEALTHY: u32 = 8;
 
 /// From which level on a leader leaves it to the next which lost nodes the breaker counts.
 pub(crate) const HOLDS: u32 = 9;
+
+/// From which level on an instance that is gone by no deed of its own does not delay its app.
+pub(crate) const BLAMELESS: u32 = 10;
 
 impl Command {
     /// From which level on it may be written. What members say of their own levels every program reads that has any.

@@ -278,7 +278,8 @@ fn cause(it: &Failure) -> String {
         (EndKind::NotStarted, _) => Cause::of(&it.message).name().to_owned(),
         (EndKind::OutOfMemory, _) => "out of memory".to_owned(),
         (EndKind::Unhealthy, _) => "health check".to_owned(),
-        (EndKind::Vanished, _) => "container gone".to_owned(),
+        (EndKind::Vanished, None) => "container gone".to_owned(),
+        (EndKind::Vanished, Some(_)) => "machine stopped".to_owned(),
         (EndKind::Finished | EndKind::Failed | EndKind::Killed, Some(code)) => format!("exit code {code}"),
         (EndKind::Finished | EndKind::Failed | EndKind::Killed, None) => "ended".to_owned(),
     }

@@ -2,7 +2,7 @@
 
 use super::{Check, Fact};
 use crate::sim::machine::Taken;
-use cluster::{AppId, Command, Condition, Event, Goal, InstanceId, State, StopReason};
+use cluster::{AppId, Command, Condition, EndKind, Event, Goal, InstanceId, State, StopReason};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What is known of each app's failures.
@@ -94,6 +94,11 @@ impl Haste {
         }
         // One of several: no try of its own.
         if known.delay_ms > 0 && launched <= known.last_at && now > launched + known.delay_ms {
+            return;
+        }
+        // Taken by its machine, or by somebody, after it had lived for longer than any delay: no try at all.
+        let has_vanished = matches!(&after.condition, Condition::Ended(end) if end.kind == EndKind::Vanished);
+        if has_vanished && now > launched + known.delay_ms.max(policy.backoff_ms) {
             return;
         }
         let in_a_row = known.delay_ms > 0 && now < known.last_at + policy.backoff_max_ms;

@@ -265,7 +265,8 @@ impl Engine {
         self.daemon = Daemon::Down;
         self.backlog.clear();
         for container in self.containers.values_mut().filter(|it| it.phase == Phase::Running) {
-            container.phase = Phase::Exited { code: 137, oom: false };
+            // What the engine says of those that it finds dead when it starts.
+            container.phase = Phase::Exited { code: 255, oom: false };
         }
     }
 

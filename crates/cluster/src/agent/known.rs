@@ -19,6 +19,9 @@ const ALONE_MAX_MS: u64 = 300_000;
 /// The longest pause before a failed operation is tried again, milliseconds.
 const AGAIN_MAX_MS: u64 = 30_000;
 
+/// The exit code that Docker's engine, when it starts, gives the containers that it had running and finds dead.
+const FOUND_DEAD: i64 = 255;
+
 /// What an agent knows of one instance.
 #[derive(Clone, Debug)]
 pub(super) struct Known {
@@ -413,7 +416,10 @@ impl Known {
                 self.message.clear();
             }
             Container::Exited(exit) => {
-                end = self.ended.is_none().then(|| end_of(exit, self.stopping));
+                // What ends with its machine ends with its agent, whose next process finds it so at its first look.
+                let is_cut_short = exit.code == Some(FOUND_DEAD) && self.container.is_none() && !self.stopping;
+                let how = || if is_cut_short { cut_short() } else { end_of(exit, self.stopping) };
+                end = self.ended.is_none().then(how);
                 self.ran = true;
             }
             Container::Absent if self.was_wanted_running() => {
@@ -453,8 +459,8 @@ impl Known {
             it.run.secrets.is_empty() || it.run.secrets.keys().all(|it| self.assignment.secrets.contains_key(it))
         };
         // One that never ran may be wrong in itself: that is for a scheduler to judge.
-        let never = [EndKind::NotStarted, EndKind::Vanished];
-        let has_run = self.ended.as_ref().is_some_and(|it| !never.contains(&it.kind));
+        let never = |it: &End| matches!((it.kind, it.exit_code), (EndKind::NotStarted, _) | (EndKind::Vanished, None));
+        let has_run = self.ended.as_ref().is_some_and(|it| !never(it));
         let is_wanted = !self.assignment.stop && !self.orphan && !self.is_over;
         // What a job has done, or tried to do, is not done again unasked.
         let spec = self.assignment.spec.as_deref().filter(|it| !it.policy.is_job());
@@ -497,4 +503,10 @@ impl Known {
         self.retry_at = now.plus_ms(AGAIN_MS.saturating_mul(1 << self.tries.min(10)).min(AGAIN_MAX_MS));
         self.tries = self.tries.saturating_add(1);
     }
+}
+
+/// The end of an instance whose machine stopped under it.
+fn cut_short() -> End {
+    let message = format!("found dead when its agent started, as after a power cut (exit code {FOUND_DEAD})");
+    End { kind: EndKind::Vanished, exit_code: Some(FOUND_DEAD), message }
 }

@@ -407,6 +407,11 @@ impl Backoff {
     pub fn is_told(&self, launched: Moment, now: Moment) -> bool {
         self.failures > 0 && launched <= self.failed_at && now.since_ms(launched) > self.delay_ms
     }
+
+    /// Whether an instance has lived for longer than the present delay, and than the first.
+    pub fn is_outlived(&self, policy: &Policy, launched: Moment, now: Moment) -> bool {
+        now.since_ms(launched) > self.delay_ms.max(policy.backoff_ms)
+    }
 }
 
 /// How an instance failed; Marathon's `lastTaskFailure`.

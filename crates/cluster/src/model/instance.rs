@@ -153,12 +153,12 @@ pub enum EndKind {
     Killed,
     /// Its health checks failed too often.
     Unhealthy,
-    /// Its container is gone, and nobody knows why.
+    /// By no deed of its own: its container is gone, or, with an exit code, has ended with its machine.
     Vanished,
 }
 
 impl EndKind {
-    /// Whether it delays the app's next launch and becomes its last failure.
+    /// Whether it becomes the app's last failure, and may delay its next launch.
     pub const fn is_failure(self) -> bool {
         !matches!(self, Self::Killed)
     }

@@ -67,6 +67,32 @@ fn many_that_end_at_once_delay_an_app_like_one() {
 }
 
 #[test]
+fn power_cuts_in_a_row_do_not_delay_an_app() {
+    let after_cuts = |level, life_ms| {
+        let mut cluster = Cluster::with_nodes(2);
+        let _ = cluster.ask(Command::Raise { level });
+        cluster.put(app("/web", 3)).unwrap();
+        for _ in 0..5 {
+            while cluster.wanted("/web").len() < 3 {
+                cluster.wait(100);
+            }
+            cluster.obey(Health::Healthy);
+            cluster.wait(life_ms);
+            for instance in cluster.wanted("/web") {
+                let end = End { kind: EndKind::Vanished, exit_code: Some(255), message: "found dead".to_owned() };
+                cluster.see(instance, Seen::Ended(end));
+            }
+            cluster.obey(Health::Healthy);
+        }
+        assert!(cluster.app("/web").last_failure.is_some(), "it is told all the same");
+        cluster.app("/web").backoff.failures
+    };
+    assert_eq!(after_cuts(level::LEVEL, 9_000), 0);
+    assert!(after_cuts(9, 9_000) >= 5, "as members of earlier versions count them");
+    assert!(after_cuts(level::LEVEL, 0) >= 5, "who is gone at each start is held back");
+}
+
+#[test]
 fn a_new_version_does_not_wait_for_the_old_ones_failures() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(app("/web", 1)).unwrap();

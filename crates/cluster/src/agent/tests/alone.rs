@@ -69,6 +69,36 @@ fn a_machine_that_was_off_starts_what_it_had() {
 }
 
 #[test]
+fn what_has_ended_with_its_machine_has_not_failed_by_itself() {
+    let kind = |outputs: Vec<Output>| {
+        outputs.into_iter().find_map(|it| match it {
+            Output::Report { observations, .. } => observations.into_iter().find_map(|it| match it.seen {
+                Seen::Ended(end) => Some(end.kind),
+                _ => None,
+            }),
+            _ => None,
+        })
+    };
+    let mut desk = Desk::new(false);
+    desk.assign_all(vec![order(1)]);
+    desk.done(1, Done::Now(running()));
+    desk.acknowledge();
+    let saved = desk.agent.saved();
+    desk.give(Input::Hint { instance: instance(1) });
+    assert_eq!(kind(desk.look(1, exited(255))), Some(EndKind::Failed), "a program may end with that code too");
+    for (code, expected) in [(255, EndKind::Vanished), (3, EndKind::Failed)] {
+        let mut desk = Desk::remembering(false, saved.clone());
+        desk.list(&[(1, Listing::Ended)]);
+        let outputs = [
+            desk.look(1, exited(code)),
+            desk.give(Input::Connected { cluster: CLUSTER }),
+            desk.assign_all(vec![order(1)]),
+        ];
+        assert_eq!(kind(outputs.concat()), Some(expected), "code {code}");
+    }
+}
+
+#[test]
 fn what_others_see_to_is_left_to_them() {
     // Its end is in the log.
     let mut desk = Desk::new(false);
