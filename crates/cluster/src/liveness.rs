@@ -12,6 +12,7 @@
 
 use crate::alarms::Alarms;
 use crate::command::Command;
+use crate::event::Event;
 use crate::level::HOLDS;
 use crate::model::{Moment, NodeId, Timestamp};
 use crate::state::State;
@@ -24,6 +25,8 @@ pub struct Liveness {
     loss_after_ms: u64,
     /// So long a node that this leader has not heard of yet may stay silent.
     find_ms: u64,
+    /// The nodes that are not lost, as far as that was noted.
+    living: BTreeSet<NodeId>,
     heard: BTreeMap<NodeId, Heard>,
     /// Until when a node that this leader has not heard of yet may be silent, where that is less.
     suspects: BTreeMap<NodeId, Timestamp>,
@@ -114,6 +117,7 @@ impl Liveness {
         let mut res = Self {
             loss_after_ms,
             find_ms: find_ms.max(loss_after_ms),
+            living: living(state),
             heard: BTreeMap::new(),
             suspects: BTreeMap::new(),
             alarms: Alarms::default(),
@@ -129,8 +133,31 @@ impl Liveness {
         res
     }
 
+    /// Takes note of what happened to a node.
+    pub fn note(&mut self, event: &Event) {
+        match event {
+            Event::NodeChanged { node } if node.is_lost() => drop(self.living.remove(node.id())),
+            Event::NodeRemoved { node } => drop(self.living.remove(node)),
+            // To be registered is a sign of life, and the only one under that name where the line has broken since.
+            Event::NodeChanged { node } if self.living.insert(node.id().clone()) => {
+                self.hear(node.id().clone(), self.judged_at);
+            }
+            _ => {}
+        }
+    }
+
+    /// Looks at all nodes again: what happened was not heard of.
+    pub fn note_gap(&mut self, state: &State) {
+        let before = std::mem::replace(&mut self.living, living(state));
+        for node in &self.living - &before {
+            self.hear(node, self.judged_at);
+        }
+        // One that was removed and has come back meanwhile is no news, and may have no alarm.
+        state.nodes().for_each(|it| self.expect(it.id()));
+    }
+
     /// Awaits signs of life of a node that has come into the state.
-    pub fn expect(&mut self, node: &NodeId) {
+    fn expect(&mut self, node: &NodeId) {
         if !self.silent.contains(node) {
             self.alarms.set(node.clone(), self.deadline(node));
         }
@@ -281,6 +308,10 @@ impl Liveness {
         let is_regular = heard.at.since_ms(heard.late_at) >= REGULAR_FOR_MS.max(self.loss_after_ms);
         (heard.at, if is_regular { Self::at_least_ms(self.loss_after_ms) } else { self.loss_after_ms })
     }
+}
+
+fn living(state: &State) -> BTreeSet<NodeId> {
+    state.nodes().filter(|it| !it.is_lost()).map(|it| it.id().clone()).collect()
 }
 
 #[cfg(test)]

@@ -16,10 +16,6 @@ pub struct Leader {
     settings: Settings,
     agenda: Agenda,
     liveness: Liveness,
-    /// The nodes that are not lost, as far as that was noted.
-    living: BTreeSet<NodeId>,
-    /// The monotonic clock's time at the last tick.
-    clock: Timestamp,
     /// The apps of the plan that was proposed and is not answered yet. There is never a second one: it would be made
     /// from a state without the first.
     under_way: Option<Vec<AppId>>,
@@ -100,8 +96,6 @@ impl Leader {
             settings,
             agenda: Agenda::everything(state),
             liveness: Liveness::new(state, loss_after_ms, find_ms, clock, moment),
-            living: living(state),
-            clock,
             under_way: None,
             asked: false,
             losing: BTreeSet::new(),
@@ -126,15 +120,7 @@ impl Leader {
     pub fn note<'a>(&mut self, state: &State, events: impl IntoIterator<Item = &'a Event>) {
         for event in events {
             self.n_noted = self.n_noted.saturating_add(weight(event));
-            match event {
-                Event::NodeChanged { node } if node.is_lost() => drop(self.living.remove(node.id())),
-                Event::NodeRemoved { node } => drop(self.living.remove(node)),
-                // To be registered is a sign of life, and the only one under that name where the line has broken since.
-                Event::NodeChanged { node } if self.living.insert(node.id().clone()) => {
-                    self.liveness.hear(node.id().clone(), self.clock);
-                }
-                _ => {}
-            }
+            self.liveness.note(event);
             self.agenda.note(state, std::slice::from_ref(event));
         }
     }
@@ -142,9 +128,7 @@ impl Leader {
     /// Looks at everything again: what happened was not heard of.
     pub fn note_gap(&mut self, state: &State) {
         self.agenda = Agenda::everything(state);
-        let before = std::mem::replace(&mut self.living, living(state));
-        self.living.difference(&before).for_each(|it| self.liveness.hear(it.clone(), self.clock));
-        state.nodes().for_each(|it| self.liveness.expect(it.id()));
+        self.liveness.note_gap(state);
         self.n_noted = MUCH;
     }
 
@@ -168,7 +152,6 @@ impl Leader {
     /// What the leader wants in the log because time passed; to be asked several times a second. `clock` is the
     /// monotonic clock's time, `now` the cluster's own.
     pub fn tick(&mut self, state: &State, clock: Timestamp, now: Moment) -> Vec<Ask> {
-        self.clock = clock;
         let lost = self.liveness.lost(state, clock);
         let command = if state.cluster() == ClusterId::default() {
             Command::Found { cluster: self.beginning.cluster }
@@ -256,10 +239,6 @@ impl Leader {
             }
         }
     }
-}
-
-fn living(state: &State) -> BTreeSet<NodeId> {
-    state.nodes().filter(|it| !it.is_lost()).map(|it| it.id().clone()).collect()
 }
 
 /// About how many instances there are to think about after an event.
