@@ -6,6 +6,7 @@ mod bound;
 mod error;
 mod exec;
 mod freeze;
+mod heard;
 mod images;
 mod inside;
 mod log_bound;
@@ -45,10 +46,11 @@ use cluster::secrets::LOGIN_NAME;
 use cluster::{Clear, ClusterId, Grants, InstanceId, Network, NodeId};
 use error::{explained, is_missing_image};
 use futures::{Stream, StreamExt};
+use heard::{EVENTS, Heard};
 use images::Images;
 use inside::Inside;
 use log_bound::LogBound;
-use seen::{Heard, inspected, listed};
+use seen::{inspected, listed};
 use spec::{Piece, Place};
 use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
@@ -91,6 +93,7 @@ struct Inner {
     images: Images,
     inside: Inside,
     stills: freeze::Stills,
+    heard: Heard,
     starts: Semaphore,
     /// How logs are bounded where the operator has not said it.
     log_bound: OnceCell<LogBound>,
@@ -161,6 +164,7 @@ impl Docker {
                 images,
                 inside,
                 stills: freeze::Stills::default(),
+                heard: Heard::default(),
                 starts,
                 log_bound,
                 networks,
@@ -431,12 +435,11 @@ impl Docker {
     pub(crate) fn events(&self, cluster: ClusterId) -> Result<Pin<Box<dyn Stream<Item = Input> + Send>>, Error> {
         let mut filters = Self::filters(cluster);
         filters.insert("type".to_owned(), vec!["container".to_owned()]);
-        let events = ["die", "destroy", "oom"];
-        filters.insert("event".to_owned(), events.iter().map(|it| (*it).to_owned()).collect());
+        filters.insert("event".to_owned(), EVENTS.map(str::to_owned).into());
         let options = EventsOptions { filters: Some(filters), ..Default::default() };
-        let mut heard = Heard::default();
-        let events = self.client()?.events(Some(options));
-        Ok(Box::pin(events.filter_map(move |it| std::future::ready(it.ok().and_then(|it| heard.means(it))))))
+        let (events, inner) = (self.client()?.events(Some(options)), Arc::clone(&self.inner));
+        inner.heard.begin_anew();
+        Ok(Box::pin(events.filter_map(move |it| std::future::ready(it.ok().and_then(|it| inner.heard.means(it))))))
     }
 }
 

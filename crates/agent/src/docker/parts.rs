@@ -78,7 +78,10 @@ impl Docker {
         let pid = seen.state.as_ref().and_then(|it| i32::try_from(it.pid?).ok()).filter(|it| *it > 0);
         let grace_ms = labels.and_then(|it| it.get(LABEL_GRACE)?.parse().ok());
         let log = seen.log_path.clone().filter(|it| !it.is_empty()).map(PathBuf::from);
-        let (id, part) = (seen.id.clone().unwrap_or_default(), inspected(&seen));
+        let (id, mut part) = (seen.id.clone().unwrap_or_default(), inspected(&seen));
+        if let Container::Exited(exit) = &mut part.container {
+            self.inner.heard.complete(&id, exit).await;
+        }
         Ok(Some(Found { id, name: name.to_owned(), part, grace_ms, pid, log }))
     }
 

@@ -1,6 +1,7 @@
 //! What an engine's answers mean to the agent, as functions: for tests whose engines say anything.
 
-use super::seen::{Heard, inspected, listed};
+use super::heard::Heard;
+use super::seen::{inspected, listed};
 use bollard::models::{ContainerInspectResponse, ContainerSummary, EventMessage};
 use cluster::agent::{Container, Input, Listed, fold, fold_list};
 
