@@ -1,6 +1,6 @@
 // The web UI as its users meet it: Chromium, a real server, real containers.
 //
-// `tests/tests/e2e/ui.rs` starts it beside a server of its own, with EKIDEN_URL. It prints a line for each promise.
+// `tests/tests/e2e/browser.rs` starts it beside a server of its own, with EKIDEN_URL. It prints a line for each promise.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { print } from "../scripts/types.mjs";

@@ -1,12 +1,12 @@
 //! People who log in by an identity provider: a real one, by a browser and by the command line, through any member.
 
+use crate::browser::{is_set_up, sources};
 use crate::harness::cluster::{Cluster, text};
 use crate::harness::ekiden::{ekiden, verb};
 use crate::harness::process::{Process, free_ports, run};
 use crate::harness::tools::skip;
 use crate::harness::world::World;
 use crate::harness::{Tool, eventually, have, http, seconds};
-use crate::ui::{is_set_up, sources};
 use serde_json::{Value, json};
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;

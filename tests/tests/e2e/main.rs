@@ -12,6 +12,7 @@
 mod backups;
 mod bad_days;
 mod bad_input;
+mod browser;
 mod clients;
 mod containers;
 mod data;
@@ -44,7 +45,6 @@ mod secrets;
 mod secure;
 mod shipping;
 mod silent;
-mod ui;
 mod upgrade;
 mod users;
 mod verbs;

@@ -1,4 +1,6 @@
 //! The web UI in a real browser: `ui/tests/e2e.mjs`, beside a server and containers of its own.
+//!
+//! It takes longest of all, and tests begin in the order of their names: by this one it does not run alone at the end.
 
 use crate::harness::process::run;
 use crate::harness::tools::skip;
