@@ -417,7 +417,8 @@ impl Known {
             }
             Container::Exited(exit) => {
                 // What ends with its machine ends with its agent, whose next process finds it so at its first look.
-                let is_cut_short = exit.code == Some(FOUND_DEAD) && self.container.is_none() && !self.stopping;
+                let is_first_look = self.container.is_none() && self.tries == 0 && !self.stopping;
+                let is_cut_short = is_first_look && exit.code == Some(FOUND_DEAD) && !exit.rest;
                 let how = || if is_cut_short { cut_short() } else { end_of(exit, self.stopping) };
                 end = self.ended.is_none().then(how);
                 self.ran = true;

@@ -86,16 +86,26 @@ fn what_has_ended_with_its_machine_has_not_failed_by_itself() {
     let saved = desk.agent.saved();
     desk.give(Input::Hint { instance: instance(1) });
     assert_eq!(kind(desk.look(1, exited(255))), Some(EndKind::Failed), "a program may end with that code too");
-    for (code, expected) in [(255, EndKind::Vanished), (3, EndKind::Failed)] {
+    let in_a_pod = Container::Exited(Exit { code: Some(255), rest: true, ..Exit::default() });
+    for (found, expected) in
+        [(exited(255), EndKind::Vanished), (exited(3), EndKind::Failed), (in_a_pod, EndKind::Failed)]
+    {
         let mut desk = Desk::remembering(false, saved.clone());
         desk.list(&[(1, Listing::Ended)]);
         let outputs = [
-            desk.look(1, exited(code)),
+            desk.look(1, found.clone()),
             desk.give(Input::Connected { cluster: CLUSTER }),
             desk.assign_all(vec![order(1)]),
         ];
-        assert_eq!(kind(outputs.concat()), Some(expected), "code {code}");
+        assert_eq!(kind(outputs.concat()), Some(expected), "{found:?}");
     }
+
+    let mut desk = Desk::new(false);
+    desk.assign_all(vec![order(1)]);
+    let mut outputs = desk.done(1, Done::Unavailable { message: "timed out".into() });
+    outputs.extend(desk.acknowledge());
+    outputs.extend(desk.look(1, exited(255)));
+    assert_eq!(kind(outputs), Some(EndKind::Failed), "this agent has started it, and was not told");
 }
 
 #[test]
