@@ -159,7 +159,8 @@ impl Lab {
              [docker]\nhost = \"unix://{own}/docker.sock\"\ndisk_max_percent = 100\n[consul]\naddress = \"http://127.0.0.1:8500\"\n",
             all(4800)
         );
-        let others: Vec<String> = (1..=N).map(|it| address(it, 0).ip().to_string()).collect();
+        // Not itself: a Consul that has reached any of these tries no more, and would stay alone where the others were away.
+        let others: Vec<String> = (1..=N).filter(|it| *it != n).map(|it| address(it, 0).ip().to_string()).collect();
         let consul = json!({
             "node_name": format!("machine-{n}"),
             // Who comes back with nothing would be another one by chance, whom the others do not let have this name.
