@@ -61,15 +61,6 @@ impl Real {
         Self::ask(&args.iter().map(String::as_str).collect::<Vec<_>>())
     }
 
-    /// Whether a want of memory is told by an event alone, as it is where the engine hears of it after the end. The agent
-    /// listens for it too.
-    fn is_told_late(&self, name: &str) -> bool {
-        let container = format!("--filter=container={}", self.name(name));
-        let told = run("docker", &["events", "--since=1m", "--until=-2s", "--filter=event=oom", &container]);
-        assert!(told.status.success(), "{}", String::from_utf8_lossy(&told.stderr));
-        !told.stdout.is_empty()
-    }
-
     /// What the engine refuses it says in sentences, which change little over the years.
     fn ask(args: &[&str]) -> Result<(), String> {
         const REFUSALS: [(&str, &str); 8] = [
@@ -115,8 +106,7 @@ impl Docker for Real {
         let state = &it["State"];
         match state["Status"].as_str() {
             Some("exited") => {
-                let is_told = state["OOMKilled"] == true || (state["ExitCode"] == 137 && self.is_told_late(name));
-                let oom = if is_told { ", out of memory" } else { "" };
+                let oom = if state["OOMKilled"] == true { ", out of memory" } else { "" };
                 format!("ended {}{oom}", state["ExitCode"])
             }
             other => other.unwrap_or("nothing").to_owned(),
