@@ -23,7 +23,8 @@ use crate::state::State;
 /// | 8 | what orphans take of their nodes; apps shun nodes on which they never became healthy |
 /// | 9 | which lost nodes the breaker counts |
 /// | 10 | instances that end with their machine do not delay their app |
-pub const LEVEL: u32 = 10;
+/// | 11 | release commands that block launches; retained volumes and staged restores; secrets inherited from a preview's base |
+pub const LEVEL: u32 = 11;
 
 /// From which level on the members are in the state.
 pub const MEMBERS: u32 = 2;
