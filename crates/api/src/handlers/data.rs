@@ -142,7 +142,7 @@ fn place(state: &State, app: &Arc<App>, wish: &DataWish) -> Result<Place, Error>
 }
 
 /// Asks all agents that there are.
-async fn everywhere<C: ControlPlane>(
+pub(super) async fn everywhere<C: ControlPlane>(
     api: &Api<C>,
     query: &DataQuery,
 ) -> Vec<(NodeId, Result<Vec<(DataSnapshot, DataState)>, String>)> {
