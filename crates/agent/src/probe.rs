@@ -1,7 +1,9 @@
 //! What instances are asked: health checks and readiness checks, within their time.
 
+mod listeners;
+mod tcp;
+
 use crate::docker::Docker;
-use crate::processes;
 use crate::web::{self, Question, Tls};
 use api::causes::with_causes;
 use cluster::agent::{Answer as Failed, Get, Outcome, Probe};
@@ -9,8 +11,9 @@ use cluster::{InstanceId, ReadinessResponse};
 use hyper::header::CONTENT_TYPE;
 use hyper::{HeaderMap, StatusCode};
 use std::time::Duration;
+use tcp::TcpCheck;
 use tokio::net::{TcpStream, lookup_host};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout_at};
 
 /// So much of an answer to a readiness check is kept, bytes.
 const MAX_BODY: usize = 1_000;
@@ -85,14 +88,14 @@ impl Asker {
                 let body = if is_shown { String::from_utf8_lossy(&body).into_owned() } else { String::new() };
                 Outcome::Answered(Failed { status: status.as_u16(), cause: format!("answered {status}"), body })
             }
-            Probe::Tcp { host, port } => match timeout(deadline, TcpStream::connect((host.as_str(), *port))).await {
-                Ok(Ok(_)) => Outcome::Success,
-                Ok(Err(error)) => {
-                    let why = format!("cannot connect to {host}:{port}: {error}");
-                    Silence { why, refused: is_refusal(&error) }.into()
+            Probe::Tcp { host, port, forwarded_to, host_network } => {
+                let check = TcpCheck { docker, instance, host, port: *port, timeout: deadline };
+                match forwarded_to {
+                    Some(container_port) => check.published(*container_port).await,
+                    None if *host_network => check.on_host_network().await,
+                    None => check.direct().await,
                 }
-                Err(_) => Outcome::Failure(late(deadline)),
-            },
+            }
             Probe::Command { container, command } => docker.run_inside(instance, container, command, deadline).await,
         }
     }
@@ -167,15 +170,13 @@ fn is_refusal(error: &std::io::Error) -> bool {
 
 /// Whether it is the instance, and nobody else of the node, who listens where it was asked.
 async fn is_its_own(docker: &Docker, instance: InstanceId, get: &Get) -> bool {
-    let (Ok(pids), Ok(addresses)) = (docker.pids(instance).await, lookup_host((get.host.as_str(), get.port)).await)
+    let (Ok(containers), Ok(addresses)) =
+        (docker.first_processes(instance).await, lookup_host((get.host.as_str(), get.port)).await)
     else {
         return false;
     };
     let addresses: Vec<_> = addresses.collect();
-    let looked = tokio::task::spawn_blocking(move || {
-        !addresses.is_empty() && addresses.into_iter().all(|it| processes::listens(it, &pids))
-    });
-    looked.await.unwrap_or(false)
+    tokio::task::spawn_blocking(move || listeners::is_exclusive(&containers, &addresses)).await.unwrap_or(false)
 }
 
 fn content_type(headers: &HeaderMap) -> String {

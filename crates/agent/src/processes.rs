@@ -1,4 +1,4 @@
-//! Processes of this machine, as `/proc` shows them: those that carry a mark, and whoever listens at an address.
+//! Processes of this machine, as `/proc` shows them: those that carry a mark.
 //!
 //! What runs inside of a container by the agent's wish carries a mark in its environment, which children inherit, also
 //! those that leave their session or their parent. It is found by that mark and ended from outside: an image need not
@@ -7,8 +7,6 @@
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::{Duration, Instant};
 
 /// The environment variable that has the mark.
@@ -178,64 +176,10 @@ fn last_pid() -> Option<i32> {
     fs::read_to_string("/proc/loadavg").ok()?.split_ascii_whitespace().nth(4)?.parse().ok()
 }
 
-/// Whether everybody who listens at an address of this machine is in the control group of one of these processes:
-/// whether it is their container that answers there, and not another program. Nothing can be said is no.
-pub(crate) fn listens(address: SocketAddr, containers: &[i32]) -> bool {
-    let sockets = listeners(address);
-    let group = |pid: i32| fs::read_to_string(format!("/proc/{pid}/cgroup")).ok();
-    let own = group(std::process::id() as i32);
-    let groups: Vec<String> = containers.iter().filter_map(|it| group(*it)).collect();
-    if sockets.is_empty() || groups.iter().any(|it| Some(it) == own.as_ref()) {
-        return false;
-    }
-    let members = numbers().filter(|it| group(*it).is_some_and(|it| groups.contains(&it)));
-    let held: BTreeSet<u64> = members.flat_map(sockets_of).collect();
-    sockets.is_subset(&held)
-}
-
-/// The sockets of this machine that take connections to an address.
-fn listeners(address: SocketAddr) -> BTreeSet<u64> {
-    let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(|it| fs::read_to_string(it).unwrap_or_default());
-    tables.iter().flat_map(|it| it.lines()).filter_map(|it| listener(it, address)).collect()
-}
-
-/// A line of `/proc/net/tcp`, if it is of a socket that takes connections to an address.
-fn listener(line: &str, address: SocketAddr) -> Option<u64> {
-    const LISTENS: &str = "0A";
-    let fields: Vec<&str> = line.split_ascii_whitespace().collect();
-    let (ip, port) = fields.get(1)?.split_once(':')?;
-    let here = ip_of(ip)?;
-    let takes = here.is_unspecified() || here.to_canonical() == address.ip().to_canonical();
-    let right = *fields.get(3)? == LISTENS && u16::from_str_radix(port, 16).ok()? == address.port() && takes;
-    right.then(|| fields.get(9)?.parse().ok()).flatten()
-}
-
-/// An address as the kernel writes it: words of 32 bits, each in the machine's order.
-fn ip_of(text: &str) -> Option<IpAddr> {
-    let word = |n: usize| Some(u32::from_str_radix(text.get(n * 8..n * 8 + 8)?, 16).ok()?.to_ne_bytes());
-    match text.len() {
-        8 => Some(Ipv4Addr::from(word(0)?).into()),
-        32 => {
-            let bytes: [u8; 16] = [word(0)?, word(1)?, word(2)?, word(3)?].concat().try_into().ok()?;
-            Some(Ipv6Addr::from(bytes).into())
-        }
-        _ => None,
-    }
-}
-
-fn sockets_of(pid: i32) -> Vec<u64> {
-    let read = |it: io::Result<fs::DirEntry>| {
-        let target = fs::read_link(it.ok()?.path()).ok()?;
-        target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
-    };
-    fs::read_dir(format!("/proc/{pid}/fd")).map(|it| it.filter_map(read).collect()).unwrap_or_default()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::patience::until;
-    use std::net::TcpListener;
     use std::process::{Child, Command, Stdio};
 
     /// Runs a command line with a mark; waits until it has written a line.
@@ -277,38 +221,5 @@ mod tests {
         end(|it| it == format!("{mark}-other"), None).await.unwrap();
         let mut other = other;
         other.wait().unwrap();
-    }
-
-    #[test]
-    fn addresses_are_read_as_the_kernel_writes_them() {
-        let line = |ip: &str, state: &str| {
-            format!("   0: {ip}:2134 00000000:0000 {state} 00000000:00000000 00:00000000 00000000  0  0 4711 1 0 100")
-        };
-        let address = |it: &str| -> SocketAddr { it.parse().unwrap() };
-        let local = if cfg!(target_endian = "little") { "0100007F" } else { "7F000001" };
-        for (line, asked, expect) in [
-            (line(local, "0A"), "127.0.0.1:8500", true),
-            (line("00000000", "0A"), "10.0.0.1:8500", true),
-            (line(local, "0A"), "10.0.0.1:8500", false),
-            (line(local, "01"), "127.0.0.1:8500", false),
-            (line(local, "0A"), "127.0.0.1:8501", false),
-            (line(&"0".repeat(32), "0A"), "10.0.0.1:8500", true),
-            (line("zz", "0A"), "10.0.0.1:8500", false),
-        ] {
-            assert_eq!(listener(&line, address(asked)), expect.then_some(4711), "{line} {asked}");
-        }
-        assert_eq!(listener("  sl  local_address rem_address   st tx_queue", address("10.0.0.1:80")), None);
-    }
-
-    #[test]
-    fn another_program_s_answer_is_not_a_container_s() {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let address = listener.local_addr().unwrap();
-        assert_eq!(listeners(address).len(), 1);
-        // This process is in the agent's own control group, as every program that is in no container may be.
-        assert!(!listens(address, &[std::process::id() as i32]));
-        assert!(!listens(address, &[]));
-        drop(listener);
-        until("nobody listens", || listeners(address).is_empty());
     }
 }

@@ -40,12 +40,7 @@ impl Docker {
         Ok(fold(&parts))
     }
 
-    /// The first processes of an instance's containers, by the numbers they have on the engine's machine.
-    pub(crate) async fn pids(&self, instance: InstanceId) -> Result<Vec<i32>, Error> {
-        Ok(self.first_processes(instance).await?.into_iter().map(|it| it.1).collect())
-    }
-
-    /// The same, each behind its container's id.
+    /// The id of each running container of an instance, and the pid of its first process on the daemon's host.
     pub(crate) async fn first_processes(&self, instance: InstanceId) -> Result<Vec<(String, i32)>, Error> {
         Ok(self.parts(instance).await?.into_iter().filter_map(|it| Some((it.id, it.pid?))).collect())
     }

@@ -4,6 +4,7 @@ mod common;
 mod consul;
 mod docker;
 mod evidence;
+mod health;
 mod hostile;
 mod line;
 mod pods;

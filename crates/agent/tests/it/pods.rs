@@ -29,7 +29,7 @@ fn container(name: &str, command: &str, n_endpoints: u32) -> PodContainer {
 }
 
 /// A web server, and one that reads what that one writes and asks it by localhost.
-fn pod() -> AppSpec {
+pub(crate) fn pod() -> AppSpec {
     let mut spec = app("unused");
     spec.run.cmd = None;
     spec.run.image = String::new();

@@ -403,12 +403,16 @@ pub enum Probe {
         /// It shares the node's network; as [`Output::Ask`] has it.
         host_network: bool,
     },
-    /// A connection that opens is a success.
+    /// Succeeds if the instance accepts a connection.
     Tcp {
         /// Where to connect.
         host: String,
         /// Where to connect.
         port: u16,
+        /// The container port that Docker forwards to, if `port` is a published port of the node.
+        forwarded_to: Option<u16>,
+        /// The instance shares the node's network, so another process may own the port.
+        host_network: bool,
     },
     /// `/bin/sh -c command` inside the container; exit code 0 is a success.
     Command {

@@ -60,7 +60,12 @@ impl Way<'_> {
                 let get = Get { host, port, path: path.clone(), tls: *tls };
                 Ok(Probe::Http { get, ignore_1xx: *ignore_1xx, host_network: self.is_on_host })
             }
-            (HealthKind::Tcp { .. }, Some((host, port))) => Ok(Probe::Tcp { host, port }),
+            (HealthKind::Tcp { .. }, Some((host, port))) => {
+                let is_published = matches!(spec.check_port(check, host_ports), Some(CheckTarget::Host(_)));
+                let is_forwarded = is_published && !self.is_on_host && !check.ipv6;
+                let forwarded_to = own_port(spec, check, host_ports).filter(|_| is_forwarded);
+                Ok(Probe::Tcp { host, port, forwarded_to, host_network: self.is_on_host })
+            }
             (HealthKind::Command { value }, _) => {
                 Ok(Probe::Command { container: check.container.clone(), command: value.clone() })
             }

@@ -1,0 +1,76 @@
+//! TCP health checks against real containers, on every kind of network.
+
+use crate::common::{Running, Scheduler, app, check, docker, docker_is_here, wait_for};
+use cluster::agent::{Assignment, Seen};
+use cluster::{AppSpec, CheckPort, Health, HealthCheck, HealthKind, Network, PodCommand};
+use std::collections::BTreeMap;
+
+/// An app, or a pod, that runs `command` and has a TCP check on its first port. Failures count but never kill it.
+fn checked(command: &str, network: &Network, is_pod: bool) -> AppSpec {
+    let mut spec = if is_pod { crate::pods::pod() } else { app(command) };
+    if let Some(pod) = &mut spec.run.pod {
+        pod.containers.truncate(1);
+        pod.containers[0].command = Some(PodCommand::Shell(command.to_owned()));
+    }
+    spec.run.network = network.clone();
+    let tcp = check(HealthKind::Tcp { port: CheckPort::Index(0) });
+    spec.policy.health_checks = vec![HealthCheck { grace_ms: 0, max_failures: 0, timeout_ms: 10_000, ..tcp }];
+    spec
+}
+
+/// Waits until the instance's check fails with this cause, and asserts that it has never passed.
+async fn fails_with(scheduler: &Scheduler, assignment: &Assignment, cause: &str) {
+    wait_for(cause, || {
+        let Some(Seen::Running { checks, .. }) = scheduler.seen(assignment.instance) else { return false };
+        assert!(checks.iter().all(|it| it.first_success.is_none()), "expected {cause:?}: {checks:?}");
+        checks.iter().any(|it| it.last_failure_cause.as_ref().is_some_and(|it| it.contains(cause)))
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_tcp_check_passes_only_if_the_container_listens() {
+    if !docker_is_here() {
+        return;
+    }
+    let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
+    let agent = Running::new(scheduler.args(dir.path()));
+    let name = format!("ekiden-health-{}", scheduler.cluster);
+    let named = Network::Container { name: name.clone(), labels: BTreeMap::new() };
+    let (mut passing, mut failing, mut other_processes) = (Vec::new(), Vec::new(), Vec::new());
+    for (network, is_pod) in [
+        (Network::Bridge, false),
+        (named, false),
+        (Network::Host, false),
+        (Network::Bridge, true),
+        (Network::Host, true),
+    ] {
+        let idle = scheduler.launch(checked("exec sleep 1000", &network, is_pod));
+        let server = if network == Network::Host {
+            other_processes.push(std::net::TcpListener::bind(("127.0.0.1", idle.ports[0])).unwrap());
+            failing.push((idle, "belongs to another process"));
+            // A child process owns the socket.
+            "httpd -f -p 127.0.0.1:${PORT0:-$EP_HOST_HTTP_API} -h /tmp & wait"
+        } else {
+            failing.push((idle, ""));
+            "exec httpd -f -p 8080 -h /tmp"
+        };
+        passing.push(scheduler.launch(checked(server, &network, is_pod)));
+    }
+    let loopback = checked("exec httpd -f -p 127.0.0.1:8080 -h /tmp", &Network::Bridge, false);
+    failing.push((scheduler.launch(loopback), "only on loopback"));
+    // This server closes each connection immediately, as the proxy does when nothing listens.
+    passing.push(scheduler.launch(checked("exec nc -ll -p 8080 -e true", &Network::Bridge, false)));
+    scheduler.assign(&passing);
+    scheduler.assign(&failing.iter().map(|it| it.0.clone()).collect::<Vec<_>>());
+
+    for it in &passing {
+        wait_for("a passing check", || scheduler.health(it.instance) == Some(Health::Healthy)).await;
+    }
+    for (it, cause) in &failing {
+        fails_with(&scheduler, it, cause).await;
+    }
+    agent.end().await.unwrap();
+    drop(scheduler);
+    assert!(docker(&["network", "rm", &name]).0);
+}
