@@ -5,6 +5,7 @@
 //! | `tree` | how a text becomes a tree in which everything knows its place |
 //! | `document` | which forms a file has, its defaults and environments |
 //! | `expand` | what each short form stands for |
+//! | `ports` | which ports get a warning because they are not published |
 //! | `release` | which job `release` stands for |
 //! | `shorten` | how a definition is said in short forms |
 //! | `names` | every name that a file knows |
@@ -18,6 +19,7 @@ mod document;
 mod expand;
 mod fault;
 mod names;
+mod ports;
 mod release;
 mod schema;
 mod shorten;

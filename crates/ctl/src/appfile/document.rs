@@ -3,10 +3,12 @@
 use super::expand::{expand, refused};
 use super::fault::Fault;
 use super::names;
+use super::ports::unpublished;
 use super::release::release;
 use super::tree::{Data, Field, Node, Place};
 use crate::text;
 use api::definition::{BESIDE, nearest};
+use std::collections::BTreeSet;
 
 /// An app of a file, as Marathon's definition.
 #[derive(Clone, Debug)]
@@ -15,6 +17,8 @@ pub(crate) struct App {
     pub(crate) id: String,
     /// Everything in it knows where it was written.
     pub(crate) definition: Node,
+    /// Valid settings that probably do not do what the user expects.
+    pub(crate) warnings: Vec<Fault>,
 }
 
 /// Which apps of a file are meant, and how.
@@ -30,6 +34,7 @@ pub(crate) struct Wish {
 pub(super) fn apps(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Vec<App> {
     let named = named(root, wish, faults);
     let mut apps: Vec<App> = Vec::new();
+    let mut ids = BTreeSet::new();
     let mut releases = Vec::new();
     for (group, name, mut app) in named {
         let Data::Map(fields) = &mut app.data else {
@@ -44,27 +49,28 @@ pub(super) fn apps(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Vec<App>
             faults.push(Fault::new(app.at, "the app has no id").hint(FORM));
             continue;
         };
-        if apps.iter().any(|it| it.id == id) {
+        if !ids.insert(id.clone()) {
             faults.push(Fault::new(app.at, format!("{id} is there twice")));
             continue;
         }
+        let warnings = unpublished(&app);
         let mut definition = expand(app, faults);
         set_id(&mut definition, &id);
         releases.extend(release.filter(|it| !it.node.is_null()).map(|it| (apps.len(), it)));
-        apps.push(App { id, definition });
+        apps.push(App { id, definition, warnings });
     }
     for (app, image) in &wish.images {
         choose_image(&mut apps, app.as_deref(), image, faults);
     }
     for (n, field) in releases {
         let id = format!("{}-release", apps[n].id);
-        if apps.iter().any(|it| it.id == id) {
+        if !ids.insert(id.clone()) {
             faults.push(Fault::new(field.at, format!("{id} is there twice: `release` makes it")));
             continue;
         }
         let mut definition = release(&mut apps[n].definition, &id, &field, faults);
         set_id(&mut definition, &id);
-        apps.push(App { id, definition });
+        apps.push(App { id, definition, warnings: Vec::new() });
     }
     apps
 }

@@ -3,6 +3,7 @@
 
 use super::fault::Fault;
 use super::names::{self, Name};
+use super::ports::is_on_named_network;
 use super::tree::{Data, Field, Node, Place};
 use super::units::{self, Of};
 use api::definition::{FIELDS, nearest};
@@ -186,6 +187,7 @@ impl App<'_> {
     /// An image of the short form is on a network of containers, where nothing says otherwise, and has no ports but those
     /// that are named.
     fn image_and_ports(&mut self) {
+        let is_named = is_on_named_network(&self.fields);
         let image = self.take("image");
         let network = self.take("network");
         let is_short = self.get("ports").is_some_and(|it| it.fields().is_some());
@@ -210,7 +212,7 @@ impl App<'_> {
             .cloned()
             .collect::<Vec<_>>()
             .iter()
-            .filter_map(|it| self.port(it))
+            .filter_map(|it| self.port(it, is_named))
             .collect();
         if is_on_host == Some(true) {
             let is_fixed = specs.iter().any(|it| it.inside != 0);
@@ -260,7 +262,7 @@ impl App<'_> {
     }
 
     /// `http: 8080`, `dns: 53/udp`, or a map with more to say.
-    fn port(&mut self, field: &Field) -> Option<Port> {
+    fn port(&mut self, field: &Field, is_on_named_network: bool) -> Option<Port> {
         let mut port = Port { name: field.name.clone(), at: field.at, inside: 0, more: Vec::new() };
         if field.node.fields().is_none() {
             let written = field.node.as_written().unwrap_or_default();
@@ -280,6 +282,12 @@ impl App<'_> {
                     Some(number) => port.inside = number,
                     None => self.fault(it.node.at, "a port is a number, at most 65535"),
                 },
+                "host" if it.node.data == Data::Bool(false) => {
+                    if !is_on_named_network {
+                        let what = "`host: false` needs a named network: `bridge` and `host` publish every port";
+                        self.faults.push(Fault::new(it.node.at, what).hint("set `network: NAME`, or remove the port"));
+                    }
+                }
                 "host" => port.more.push(("hostPort", it.node)),
                 "service" => port.more.push(("servicePort", it.node)),
                 "protocol" => port.more.push(("protocol", it.node)),

@@ -68,6 +68,7 @@ fn short(name: &str) -> Value {
         "ports" => {
             let port = object(names::PORT, &|it| match it {
                 "labels" => json!({ "type": "object" }),
+                "host" => either(&[number(), json!({ "const": false })]),
                 "protocol" => json!({ "enum": ["tcp", "udp", "udp,tcp"] }),
                 _ => number(),
             });

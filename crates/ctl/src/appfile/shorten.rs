@@ -4,6 +4,7 @@
 //! definition meant: so nothing can be lost, whatever a rule overlooks.
 
 use super::expand::{JOB, JOB_TERMS, expand};
+use super::ports::unpublished;
 use super::tree::{Node, Place};
 use api::definition;
 use api::from_wire::Problems;
@@ -50,7 +51,7 @@ pub(crate) fn shorten(definition: &Fields) -> Result<Fields, Problems> {
     let (meant, _) = definition::check(definition)?;
     let Ok(Value::Object(mut app)) = serde_json::to_value(&meant) else { return Ok(definition.clone()) };
     app.shift_remove("version");
-    let means_the_same = |it: &Fields| read(it).as_ref() == Some(&meant);
+    let means_the_same = |it: &Fields| read(it).as_ref() == Some(&meant) && !has_warnings(it);
     if !means_the_same(&app) {
         return Ok(definition.clone());
     }
@@ -111,6 +112,12 @@ fn paths(value: &Value, at: &str) -> Vec<String> {
     }
 }
 
+/// Whether deploying this text would print a warning.
+fn has_warnings(app: &Fields) -> bool {
+    let has_short_ports = app.get("ports").is_some_and(Value::is_object);
+    has_short_ports && !unpublished(&Node::of(Place::default(), &Value::Object(app.clone()))).is_empty()
+}
+
 /// The image, the network and the ports, which hang together.
 fn image(app: &Fields) -> Option<Fields> {
     let mut app = app.clone();
@@ -143,16 +150,19 @@ fn image(app: &Fields) -> Option<Fields> {
         app.shift_remove("requirePorts");
     }
     if let Some(Value::Array(listed)) = listed.filter(|it| it != &json!([])) {
-        app.insert("ports".to_owned(), Value::Object(ports(&listed, number)?));
+        app.insert("ports".to_owned(), Value::Object(ports(&listed, number, mode == "container")?));
     }
     Some(app)
 }
 
-fn ports(listed: &[Value], number: &str) -> Option<Fields> {
+fn ports(listed: &[Value], number: &str, is_on_named_network: bool) -> Option<Fields> {
     let port = |it: &Value| {
         let mut rest = it.as_object()?.clone();
         let name = rest.shift_remove("name")?.as_str()?.to_owned();
         let inside = rest.shift_remove(number).unwrap_or(json!(0));
+        if is_on_named_network {
+            rest.entry("hostPort").or_insert(json!(false));
+        }
         let only_protocol = rest.len() == 1 && rest.contains_key("protocol");
         if rest.is_empty() {
             return Some((name, inside));
