@@ -1605,9 +1605,13 @@ export interface AppSummary {
   version: string;
   /** When anything but the number of instances was changed last. */
   configuredAt: string;
+  /** The launch versions of those instances, including the last failed one, that have an earlier definition or predate a restart. Scaling does not outdate a version. Omitted in lists. */
+  outdatedVersions?: string[];
   /** The image; of a pod, that of its first container. Absent where none is named. */
   image?: string;
-  /** What that stood for when it was accepted, `sha256:…`: all instances have it, whatever the tag leads to by now. */
+  /** The images of the running instances, sorted. Absent when they all run `image`. */
+  runningImages?: string[];
+  /** What `image` stood for when it was accepted, `sha256:…`: all instances have it, whatever the tag leads to by now. */
   digest?: string;
   /** The deployment that changes it now. */
   deployment?: string;

@@ -112,6 +112,38 @@ async fn one_app_is_shown_with_all_that_a_page_needs() {
 }
 
 #[tokio::test]
+async fn only_instances_of_an_earlier_definition_are_outdated() {
+    let world = World::new();
+    world.run(app("/web", 1)).await;
+    let summary = async || world.ask("GET /v3/apps/web", Value::Null).await.json();
+    let patch = async |body: Value| assert_eq!(world.ask("PATCH /v2/apps/web", body).await.status, 200);
+    let first = summary().await["version"].clone();
+
+    patch(json!({ "instances": 2 })).await;
+    world.fake.settle();
+    let scaled = summary().await["version"].clone();
+    patch(json!({ "labels": { "team": "pay" } })).await;
+    world.fake.settle();
+    let labelled = summary().await;
+    assert_eq!((labelled.get("outdatedVersions"), labelled.get("runningImages")), (None, None));
+
+    patch(json!({ "container": { "docker": { "image": "nginx:bad" } } })).await;
+    let updating = summary().await;
+    assert_eq!(updating["outdatedVersions"], json!([first, scaled]));
+    assert_eq!(updating["runningImages"], json!(["nginx:1.25"]));
+
+    let rollback = format!("POST /v3/deployments/{}/rollback", updating["deployment"].as_str().unwrap());
+    assert_eq!(world.ask(&rollback, Value::Null).await.status, 202);
+    world.fake.settle();
+    assert_eq!(summary().await.get("outdatedVersions"), None);
+
+    assert_eq!(world.ask("POST /v2/apps/web/restart", Value::Null).await.status, 200);
+    let restarting = summary().await;
+    assert_eq!(restarting["outdatedVersions"], json!([first, scaled]));
+    assert_eq!(restarting.get("runningImages"), None);
+}
+
+#[tokio::test]
 async fn the_queue_and_the_status_name_the_same_time() {
     let world = mixed().await;
     let queue = world.ask("GET /v2/queue", Value::Null).await.json();

@@ -7,7 +7,7 @@ use cluster::status::{self, Status};
 use cluster::{
     App, AppId, Failure, Moment, Policy, Run, RunCause, RunSpec, SCHEDULE_LABEL, State, TIME_ZONE_LABEL, Tally, rollout,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A list has no labels whose name and value together are longer: some hold whole configurations.
 const LABEL_BYTES_MAX: usize = 200;
@@ -31,7 +31,9 @@ pub fn summary(state: &State, it: &App, now: Moment, in_list: bool) -> v3::AppSu
         mem: Number(resources.memory_bytes as f64 / 1_048_576.0),
         version: time::print(version.version),
         configured_at: time::print(version.configured),
+        outdated_versions: if in_list { Vec::new() } else { outdated_versions(state, it) },
         image: image(run).map(str::to_owned),
+        running_images: running_images(state, it),
         digest: image(run).and_then(|it| run.digests.get(it)).cloned(),
         deployment: it.deployment.map(|it| it.to_string()),
         last_failure: it.last_failure.as_ref().map(|failure| short_failure(&it.id, failure)),
@@ -50,6 +52,29 @@ pub fn app_status(it: &Status) -> v3::AppStatus {
         restarts: it.restarts,
         waits: it.word.waits(),
     }
+}
+
+/// The launch versions of the instances, and of the last failed one, that a deployment would replace.
+fn outdated_versions(state: &State, app: &App) -> Vec<String> {
+    let current = app.current.run;
+    let instances = state.instances_of(app).filter(|it| it.run != current).map(|it| it.version);
+    let failed = app.last_failure.as_ref().map(|it| it.version);
+    let failed = failed.filter(|version| app.versions.get(version).map_or(*version < current, |it| it.run != current));
+    instances.chain(failed).collect::<BTreeSet<_>>().into_iter().map(time::print).collect()
+}
+
+/// The images of the running instances, or none if they all run the desired image.
+fn running_images(state: &State, app: &App) -> Vec<String> {
+    // The tally counts earlier versions as new for a job, and while an app waits for its turn in a deployment.
+    if state.tally(app).old.running == 0 && app.held.is_none() && !app.is_job() {
+        return Vec::new();
+    }
+    let running = state.instances_of(app).filter(|it| it.is_running());
+    let images: BTreeSet<String> = running.filter_map(|it| image(&state.spec_of(it)?.run).map(str::to_owned)).collect();
+    if images.iter().all(|it| Some(it.as_str()) == image(&app.current.spec.run)) {
+        return Vec::new();
+    }
+    images.into_iter().collect()
 }
 
 fn instances(state: &State, it: &App, now: Moment) -> v3::AppInstances {

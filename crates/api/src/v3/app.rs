@@ -55,10 +55,17 @@ pub struct AppSummary {
     pub version: String,
     /// When anything but the number of instances was changed last.
     pub configured_at: String,
+    /// The launch versions of those instances, including the last failed one, that have an earlier definition or
+    /// predate a restart. Scaling does not outdate a version. Omitted in lists.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub outdated_versions: Vec<String>,
     /// The image; of a pod, that of its first container. Absent where none is named.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
-    /// What that stood for when it was accepted, `sha256:…`: all instances have it, whatever the tag leads to by now.
+    /// The images of the running instances, sorted. Absent when they all run `image`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub running_images: Vec<String>,
+    /// What `image` stood for when it was accepted, `sha256:…`: all instances have it, whatever the tag leads to by now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digest: Option<String>,
     /// The deployment that changes it now.
