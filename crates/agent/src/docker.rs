@@ -1,6 +1,7 @@
 //! The node's Docker engine. Every call has a deadline, and no call's failure is taken for an answer: an engine that
 //! is away or hangs says nothing about its containers (INV-D1).
 
+mod attach;
 mod auth;
 mod bound;
 mod error;
@@ -12,6 +13,7 @@ mod inside;
 mod log_bound;
 mod log_files;
 mod networks;
+mod output;
 mod owner;
 mod parts;
 mod pause;
@@ -34,6 +36,7 @@ pub(crate) use error::Error;
 pub(crate) use log_files::LogFile;
 pub(crate) use remains::{Remain, Remains};
 
+use crate::capture::Captures;
 use crate::dirs::Dirs;
 use crate::fetch::{self, Fetcher};
 use crate::hands::Hands;
@@ -92,6 +95,7 @@ struct Inner {
     place: PlaceOfNode,
     images: Images,
     inside: Inside,
+    captures: Captures,
     stills: freeze::Stills,
     heard: Heard,
     starts: Semaphore,
@@ -163,6 +167,7 @@ impl Docker {
                 place,
                 images,
                 inside,
+                captures: Captures::default(),
                 stills: freeze::Stills::default(),
                 heard: Heard::default(),
                 starts,
@@ -288,7 +293,7 @@ impl Docker {
             }
             let turn = abandoned.run_until_cancelled(self.inner.starts.acquire()).await;
             let Some(Ok(turn)) = turn else { return Done::Abandoned };
-            let mut start = std::pin::pin!(self.create_and_start(instance, &pieces));
+            let mut start = std::pin::pin!(self.create_and_start(assignment, &pieces));
             let started = if let Ok(started) = timeout(SLOW, &mut start).await {
                 started
             } else {
@@ -359,7 +364,8 @@ impl Docker {
     }
 
     /// Makes what is not there, then starts what was not started; tells which one it failed at.
-    async fn create_and_start(&self, instance: InstanceId, pieces: &[Piece]) -> Result<(), (Error, usize)> {
+    async fn create_and_start(&self, assignment: &Assignment, pieces: &[Piece]) -> Result<(), (Error, usize)> {
+        let instance = assignment.instance;
         let mut to_start = Vec::with_capacity(pieces.len());
         for (n, piece) in pieces.iter().enumerate() {
             if self.create(instance, piece).await.map_err(|it| (it, n))? {
@@ -368,6 +374,7 @@ impl Docker {
         }
         for (n, piece) in to_start {
             self.give_secrets(piece).await.map_err(|it| (of_piece(it, instance, piece), n))?;
+            self.capture_job(assignment, &piece.name).await;
             let options = None::<StartContainerOptions>;
             let started = self.call("start", WRITE_DEADLINE, |it| it.start_container(&piece.name, options)).await;
             started.map_err(|it| (of_piece(it, instance, piece), n))?;

@@ -6,10 +6,13 @@ use cluster::agent::{ExecQuery, FromExec, ToExec};
 use identity::Stream;
 use std::time::Duration;
 use tokio::sync::mpsc;
-use tokio::time::interval;
+use tokio::time::{interval, timeout};
 
 /// So often the member hears that the command goes on.
 const ALIVE_EVERY: Duration = Duration::from_secs(5);
+
+/// How long the server may take to read the rest of the output and disconnect.
+const LINGER: Duration = Duration::from_hours(1);
 
 /// So much may wait in either direction; who speaks waits then.
 const WAITING_MAX: usize = 16;
@@ -47,15 +50,19 @@ pub(crate) async fn serve(docker: &Docker, query: ExecQuery, link: Link<Stream>)
             let word = tokio::select! {
                 word = told.recv() => match word {
                     Some(word) => word,
-                    None => return Ok(()),
+                    None => return Ok::<(), Error>(()),
                 },
                 _ = alive.tick() => FromExec::Alive,
             };
             to_member.send(&word).await?;
         }
     };
+    tokio::pin!(hear);
     tokio::select! {
-        ended = speak => ended,
-        () = hear => Ok(()),
+        ended = speak => ended?,
+        () = &mut hear => return Ok(()),
     }
+    // Closing a connection that still receives input would discard the output in transit.
+    let _ = timeout(LINGER, hear).await;
+    Ok(())
 }

@@ -28,6 +28,7 @@
 //! A restart of the agent, or its end, leaves every container running.
 
 mod answer;
+mod capture;
 mod clock;
 pub mod config;
 pub mod consul;

@@ -17,11 +17,13 @@
 //! | `merge` | several containers' lines in the order of time |
 //! | `shelf` | the node's logs by app and instance, also of those that are gone |
 //! | `answer` | how a member is told |
+//! | `exact` | how a job's captured output is sent in place of its lines |
 //!
 //! Everything blocks and is bounded in memory: it is for threads of its own, one call per batch.
 
 mod answer;
 mod entry;
+mod exact;
 mod file;
 mod files;
 mod filter;

@@ -92,7 +92,7 @@ struct Node {
 
 impl Line {
     fn bytes(&self) -> usize {
-        self.said.text.len() + LINE_BYTES
+        self.said.text.len() + self.said.data.as_ref().map_or(0, Vec::len) + LINE_BYTES
     }
 }
 

@@ -171,6 +171,16 @@ impl Error {
         self
     }
 
+    /// Turns a closed pipe into a failure, for commands whose work it cuts short. The exit code is that of a process
+    /// killed by SIGPIPE.
+    #[must_use]
+    pub(crate) fn fail_on_closed_pipe(self, consequence: &str) -> Self {
+        if self.kind != Kind::ClosedPipe {
+            return self;
+        }
+        Self::new(Kind::Inside(141), format!("the output pipe was closed; {consequence}"))
+    }
+
     /// Says what may help.
     #[must_use]
     pub fn hint(self, hint: impl Into<String>) -> Self {

@@ -141,7 +141,7 @@ pub async fn run(args: Args, program: &clap::Command, io: &mut Io) -> u8 {
 }
 
 fn report(err: &error::Error, io: &mut Io) -> u8 {
-    if !matches!(err.kind, Kind::ClosedPipe | Kind::Differs | Kind::Inside(_)) {
+    if !matches!(err.kind, Kind::ClosedPipe | Kind::Differs) && !err.what.is_empty() {
         // Where not even stderr is left, the exit code says it.
         let _ = write!(io.stderr, "{err}");
         let _ = io.stderr.flush();

@@ -3,6 +3,7 @@
 
 use crate::session::Session;
 use crate::text;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -20,7 +21,7 @@ pub(crate) struct Progress {
     is_terse: bool,
     drawn: usize,
     lines: Vec<String>,
-    reasons: Vec<String>,
+    reasons: Reasons,
     changed_at: Instant,
     said_at: Instant,
     began_ms: u64,
@@ -35,7 +36,7 @@ impl Progress {
             is_terse,
             drawn: 0,
             lines: Vec::new(),
-            reasons: Vec::new(),
+            reasons: Reasons::default(),
             changed_at: now,
             said_at: now,
             began_ms: session.now_ms(),
@@ -90,15 +91,11 @@ impl Progress {
             self.said_at = self.changed_at;
             return;
         }
-        let is_new =
-            reasons.len() != self.reasons.len() || reasons.iter().zip(&self.reasons).any(|(a, b)| !alike(a, b));
-        let is_time = self.changed_at.elapsed() >= session.pace().look * PATIENCE_LOOKS;
-        if is_time && is_new {
-            for it in reasons {
+        if self.changed_at.elapsed() >= session.pace().look * PATIENCE_LOOKS {
+            for it in self.reasons.new_among(reasons) {
                 session.note(&format!("{clock}  waits: {it}"));
+                self.said_at = Instant::now();
             }
-            self.reasons = reasons.to_vec();
-            self.said_at = Instant::now();
         }
         if self.said_at.elapsed() >= session.pace().heartbeat {
             let waited = self.waited(session);
@@ -108,10 +105,21 @@ impl Progress {
     }
 }
 
-/// Whether two sentences differ at most in their numbers, such as seconds that pass.
-fn alike(a: &str, b: &str) -> bool {
-    let words = |it: &str| it.replace(|it: char| it.is_ascii_digit(), "");
-    words(a) == words(b)
+/// The reasons for a wait that have been printed.
+#[derive(Debug, Default)]
+pub(crate) struct Reasons(BTreeSet<String>);
+
+impl Reasons {
+    /// Returns the reasons that have not been printed yet. Reasons that differ only in their numbers count as the same.
+    pub(crate) fn new_among<'a>(&mut self, reasons: &'a [String]) -> Vec<&'a String> {
+        reasons.iter().filter(|it| self.0.insert(pattern(it))).collect()
+    }
+}
+
+/// A reason without the words that change over time: counts, seconds, addresses and ids. App ids are kept.
+fn pattern(reason: &str) -> String {
+    let is_stable = |word: &&str| word.starts_with('/') || !word.contains(|it: char| it.is_ascii_digit());
+    reason.split(' ').filter(is_stable).collect::<Vec<_>>().join(" ")
 }
 
 #[cfg(test)]
@@ -119,8 +127,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn passing_seconds_are_no_news() {
-        assert!(alike("delayed for 12 s more", "delayed for 9 s more"));
-        assert!(!alike("are starting", "are stopping"));
+    fn each_reason_is_printed_once() {
+        let mut printed = Reasons::default();
+        for (reason, is_new) in [
+            ("/web1: delayed for 12 s more", true),
+            ("/web1: are starting", true),
+            ("/web1: delayed for 9 s more", false),
+            ("/web1: are starting", false),
+            ("/web2: are starting", true),
+            ("cannot start 00e1-af3c", true),
+            ("cannot start 00e1-bd70", false),
+        ] {
+            assert_eq!(printed.new_among(&[reason.to_owned()]).len(), usize::from(is_new), "{reason}");
+        }
     }
 }

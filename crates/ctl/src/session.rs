@@ -462,9 +462,9 @@ impl<'a> Session<'a> {
     }
 
     /// The same to stderr.
-    pub(crate) fn raw_error(&mut self, bytes: &[u8]) {
-        let _ = self.io.stderr.write_all(bytes);
-        let _ = self.io.stderr.flush();
+    pub(crate) fn raw_error(&mut self, bytes: &[u8]) -> Result<()> {
+        self.io.stderr.write_all(bytes)?;
+        Ok(self.io.stderr.flush()?)
     }
 
     /// Whether a person is at stdin.
@@ -492,7 +492,12 @@ impl<'a> Session<'a> {
 
     /// What the environment says.
     pub(crate) fn var(&self, name: &str) -> Option<String> {
-        (self.io.var)(name).filter(|it| !it.trim().is_empty())
+        self.raw_var(name).filter(|it| !it.trim().is_empty())
+    }
+
+    /// The value of an environment variable, even if it is empty.
+    pub(crate) fn raw_var(&self, name: &str) -> Option<String> {
+        (self.io.var)(name)
     }
 
     /// Whether a person says yes to what only a person can know; without one the answer is no.

@@ -23,6 +23,9 @@ impl Reader {
     pub(crate) fn take(&mut self, bytes: &[u8]) -> Vec<Event> {
         self.bytes.extend_from_slice(bytes);
         let mut events = Vec::new();
+        if !bytes.contains(&b'\n') {
+            return events;
+        }
         while let Some(end) = self.bytes.iter().position(|it| *it == b'\n') {
             let line: Vec<u8> = self.bytes.drain(..=end).collect();
             let line = String::from_utf8_lossy(&line);

@@ -94,3 +94,39 @@ fn nobody_enters_a_container_where_the_operator_has_not_allowed_it() {
     let said = verb(&cluster, &["exec", APP, "--", "true"]);
     assert!(said.code == 77 && said.err.contains("E0503") && said.err.contains("exec = true"), "{said:?}");
 }
+
+#[test]
+fn run_and_exec_pass_output_through_or_fail() {
+    if !have(&[Tool::Docker]) {
+        return;
+    }
+    let mut world = World::<1>::start();
+    // The log is rotated long before the output below ends.
+    world.agent("first", "node-1", "exec = true\n[docker]\nlog_max_mib = 1\ndisk_max_percent = 100");
+    world.has_nodes(1);
+    let cluster = world.members[0].cluster;
+    cluster.deploy(&with_image(with(web(APP, 1), json!({ "cmd": null })), docker::image_with_shell()));
+    let start = |name: &str, script: &str| {
+        Command::new(ekiden())
+            .args([name, "--quiet", APP, "--", "sh", "-c", script])
+            .env("EKIDEN_URL", format!("http://{}", cluster.http))
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .expect("the program starts")
+    };
+    let script = r"printf 'a\tb\033\377\000\r\n'; printf 'warning\t' >&2; printf '%3000000d' 7";
+    let expect = [b"a\tb\x1b\xff\0\r\n".as_slice(), &vec![b' '; 2_999_999], b"7"].concat();
+    for name in ["run", "exec"] {
+        let output = start(name, script).wait_with_output().expect("it ends");
+        assert_eq!((output.status.code(), &*String::from_utf8_lossy(&output.stderr)), (Some(0), "warning\t"), "{name}");
+        assert!(output.stdout == expect, "{name}: {} of {} bytes", output.stdout.len(), expect.len());
+
+        let mut child = start(name, "while :; do echo y; sleep 1; done");
+        drop(child.stdout.take());
+        let output = child.wait_with_output().expect("it ends");
+        assert_eq!(output.status.code(), Some(141), "{name}");
+        assert!(String::from_utf8_lossy(&output.stderr).contains("the output pipe was closed"), "{name}");
+    }
+}

@@ -1,13 +1,11 @@
 //! A command inside of a container that somebody talks to.
 
 use super::inside::UNREAPED;
+use super::output::forward;
 use super::{Docker, Error, READ_DEADLINE};
 use crate::processes;
-use bollard::container::LogOutput;
 use bollard::exec::{CreateExecOptions, ResizeExecOptions, StartExecOptions, StartExecResults};
-use cluster::Stream;
 use cluster::agent::{ExecQuery, FromExec, TerminalSize, ToExec, is_container_name};
-use futures::StreamExt;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::mpsc;
@@ -61,7 +59,7 @@ impl Docker {
         let exec = self.make_inside(instance, &query.container, config).await?;
         let options = StartExecOptions { detach: false, tty, output_capacity: None };
         let started = self.call("exec", READ_DEADLINE, |it| it.start_exec(&exec, Some(options))).await?;
-        let StartExecResults::Attached { mut output, mut input } = started else { return Ok(None) };
+        let StartExecResults::Attached { output, mut input } = started else { return Ok(None) };
         if let Some(size) = query.terminal {
             self.resize(&exec, size).await;
         }
@@ -84,24 +82,22 @@ impl Docker {
                 }
             }
         };
-        let speak = async {
-            while let Some(Ok(some)) = output.next().await {
-                let stream = if matches!(some, LogOutput::StdErr { .. }) { Stream::Stderr } else { Stream::Stdout };
-                if tell.send(FromExec::Output(stream, some.into_bytes().into())).await.is_err() {
-                    return false;
-                }
-            }
-            true
+        let is_running = || async {
+            let seen = self.call("exec", READ_DEADLINE, |it| it.inspect_exec(&exec)).await;
+            seen.is_ok_and(|it| it.running == Some(true))
         };
-        let has_ended = tokio::select! {
-            has_ended = speak => has_ended,
-            () = hear => false,
+        let forwarded = tokio::select! {
+            forwarded = forward(output, tell, is_running) => Some(forwarded),
+            () = hear => None,
             // Also while it takes no input, and what is there for it waits.
-            () = tell.closed() => false,
+            () = tell.closed() => None,
         };
-        let (code, pid) = self.end_of_exec(&exec, has_ended).await;
+        let (code, pid) = self.end_of_exec(&exec, matches!(forwarded, Some(Ok(())))).await;
         self.clear_inside(instance, &marked.mark, pid).await;
-        Ok(code)
+        match forwarded {
+            Some(Err(reason)) => Err(Error::Away(format!("the output is incomplete: {reason}"))),
+            _ => Ok(code),
+        }
     }
 
     /// What cannot be resized goes on as it is.
@@ -117,7 +113,7 @@ impl Docker {
             let seen = self.call("exec", READ_DEADLINE, |it| it.inspect_exec(exec)).await.unwrap_or_default();
             let pid = seen.pid.and_then(|it| i32::try_from(it).ok()).filter(|it| *it > 0);
             if !has_ended || seen.running != Some(true) || Instant::now() > deadline {
-                return (seen.exit_code.filter(|_| has_ended), pid);
+                return (seen.exit_code.filter(|_| has_ended && seen.running == Some(false)), pid);
             }
             sleep(Duration::from_millis(10)).await;
         }

@@ -3,6 +3,7 @@
 use super::seen::listed;
 use super::spec::LABEL_AGENT;
 use super::{Docker, Error, LIST_DEADLINE, READ_DEADLINE};
+use bollard::models::ContainerStateStatusEnum;
 use bollard::query_parameters::{InspectContainerOptions, ListContainersOptions};
 use cluster::AppId;
 use cluster::agent::{LogSource, Role};
@@ -50,6 +51,11 @@ impl Docker {
                 Err(error) => return Err(error),
             };
             let path = seen.log_path.filter(|it| !it.is_empty()).map(PathBuf::from);
+            // Docker reports the path only once the container has started.
+            let status = seen.state.and_then(|it| it.status);
+            if path.is_none() && status == Some(ContainerStateStatusEnum::CREATED) {
+                continue;
+            }
             files.push(LogFile { app, source, path });
         }
         Ok(files)

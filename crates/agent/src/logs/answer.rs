@@ -4,7 +4,8 @@
 //! with. So a reader that is slow costs one thread that sleeps, and nobody else anything.
 
 use super::shelf::{Found, Shelf};
-use super::{Cursor, Filter, Gap, Item, Limits, Merge, Reader};
+use super::{Cursor, Filter, Gap, Item, Limits, Merge, Reader, exact};
+use crate::capture::Captures;
 use crate::docker::Docker;
 use api::causes::with_causes;
 use api::link::{Error, Link};
@@ -30,13 +31,15 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 const BEHIND_MAX: u64 = 8 << 20;
 /// The engine stamps a line some time before it is in the file, nanoseconds.
 const WRITTEN_WITHIN_NS: u64 = 50_000_000;
+/// A file's modification time can be this much earlier than its last line.
+const MTIME_PRECISION: Duration = Duration::from_secs(2);
 
 /// Tells a member over its connection what it asks for, until it hangs up.
 pub(crate) async fn answer(shelf: &Shelf, docker: &Docker, query: LogQuery, link: Link<Stream>) -> Result<(), Error> {
     shelf.refresh(docker).await;
     let (answers, mut inbox) = mpsc::channel(2);
-    let shelf = shelf.clone();
-    std::thread::Builder::new().name("logs".to_owned()).spawn(move || tell(&shelf, query, &answers))?;
+    let (shelf, captures) = (shelf.clone(), docker.captures().clone());
+    std::thread::Builder::new().name("logs".to_owned()).spawn(move || tell(&shelf, &captures, query, &answers))?;
     let (mut sender, mut receiver) = link.split();
     loop {
         let answer = tokio::select! {
@@ -50,7 +53,10 @@ pub(crate) async fn answer(shelf: &Shelf, docker: &Docker, query: LogQuery, link
 }
 
 /// Tells all that is asked for, until nobody listens.
-fn tell(shelf: &Shelf, query: LogQuery, answers: &mpsc::Sender<LogAnswer>) {
+fn tell(shelf: &Shelf, captures: &Captures, query: LogQuery, answers: &mpsc::Sender<LogAnswer>) {
+    if exact::send_captured(captures, &query, |it| answers.blocking_send(LogAnswer::Lines(it)).map_err(drop)).is_err() {
+        return;
+    }
     let search = match query.pattern.as_deref().map(Search::new).transpose() {
         Ok(it) => it,
         Err(error) => return drop(answers.blocking_send(LogAnswer::Failed { reason: error.to_string() })),
@@ -64,6 +70,7 @@ fn tell(shelf: &Shelf, query: LogQuery, answers: &mpsc::Sender<LogAnswer>) {
     };
     let mut telling = Telling {
         shelf,
+        captures,
         filter,
         merge: Merge::default(),
         apps: BTreeMap::new(),
@@ -78,6 +85,7 @@ fn tell(shelf: &Shelf, query: LogQuery, answers: &mpsc::Sender<LogAnswer>) {
 
 struct Telling<'a> {
     shelf: &'a Shelf,
+    captures: &'a Captures,
     query: LogQuery,
     filter: Filter,
     merge: Merge<LogSource>,
@@ -140,8 +148,15 @@ impl Telling<'_> {
     /// Opens the logs that are asked for and not read yet, and takes note of those that have ended.
     fn look(&mut self) {
         let mut found = self.shelf.find(&self.query);
+        let needs_log = |source: &LogSource| !exact::replaces_log(self.captures, &self.query, source);
+        found.retain(|it| needs_log(&it.source));
+        if let Some(since_ns) = self.query.since_ns.filter(|_| !self.query.follow) {
+            // The logs of a job's many earlier runs would make the resume position too long to send.
+            let since = SystemTime::UNIX_EPOCH + Duration::from_nanos(since_ns);
+            found.retain(|it| modified(it).is_none_or(|at| at + MTIME_PRECISION >= since));
+        }
         if self.is_first {
-            for source in self.shelf.without_file(&self.query) {
+            for source in self.shelf.without_file(&self.query).into_iter().filter(needs_log) {
                 let reason = "its log driver keeps no file: `docker logs` on its node may have its lines".to_owned();
                 self.skipped.push(LogSkipped { source, lines: None, reason });
             }
@@ -209,6 +224,8 @@ impl Telling<'_> {
                         stream: line.stream,
                         text: line.text,
                         place,
+                        data: None,
+                        last: false,
                     });
                 }
             }

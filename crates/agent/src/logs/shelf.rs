@@ -248,7 +248,7 @@ impl Shelf {
 }
 
 /// Whether a question is about an app.
-fn is_of(query: &LogQuery, app: &AppId) -> bool {
+pub(super) fn is_of(query: &LogQuery, app: &AppId) -> bool {
     // An app is in the group of its own name, which has nothing else in it.
     let is_in = |group: &PathId| group.as_str() == app.as_str() || group.contains(app.as_str());
     let all = query.apps.is_empty() && query.group.is_none();
@@ -256,7 +256,7 @@ fn is_of(query: &LogQuery, app: &AppId) -> bool {
 }
 
 /// Whether a question about its app is about a container.
-fn is_about(query: &LogQuery, source: &LogSource) -> bool {
+pub(super) fn is_about(query: &LogQuery, source: &LogSource) -> bool {
     (query.instances.is_empty() || query.instances.contains(&source.instance))
         && query.container.as_ref().is_none_or(|it| *it == source.container)
 }

@@ -38,8 +38,8 @@ const COMMAND_BYTES_MAX: usize = 16 << 10;
 /// The client hears so often that the connection is well. Whether it is there itself, TCP finds out: one that reads nothing
 /// for an hour, because somebody looks at a page of the output, is there.
 const PING_EVERY: Duration = Duration::from_secs(20);
-/// Who was told the end hangs up in this time, or is hung up on.
-const HANGS_UP_WITHIN: Duration = Duration::from_secs(5);
+/// How long a client may take to read the rest of the output and disconnect. Closing earlier would discard that output.
+const HANGS_UP_WITHIN: Duration = Duration::from_hours(1);
 
 /// No message is longer: a terminal sends keys, a pipe what fits into its buffer.
 const MESSAGE_BYTES_MAX: usize = 1 << 20;
@@ -207,7 +207,10 @@ async fn converse(socket: Socket, conversation: Conversation, seated: &Seated) {
         () = seated.gone() => return,
     }
     // What is hung up on while it still sends loses what it has not read yet.
-    let _ = timeout(HANGS_UP_WITHIN, up).await;
+    tokio::select! {
+        _ = timeout(HANGS_UP_WITHIN, up) => {}
+        () = seated.gone() => {}
+    }
 }
 
 fn on_channel(channel: u8, bytes: &[u8]) -> Message {

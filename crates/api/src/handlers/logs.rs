@@ -12,7 +12,7 @@ use crate::request::Request;
 use crate::{time, to_wire, v3};
 use axum::response::Response;
 use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use bytes::Bytes;
 use cluster::agent::LogQuery;
 use cluster::{AppId, DeploymentId, InstanceId, PathId, Stream, pattern};
@@ -47,6 +47,10 @@ enum Form {
 pub(crate) async fn get<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
     let (form, kind) = form(request)?;
     let query = query(api, request).await?;
+    if query.exact && matches!(form, Form::Text { .. }) {
+        let problem = "parameter 'exact' requires the header 'Accept: application/x-ndjson' or 'text/event-stream'";
+        return Err(Error::Argument(problem.to_owned()));
+    }
     let download = request.query.first("download");
     let gzip = match download {
         None | Some("plain" | "") => false,
@@ -172,6 +176,12 @@ async fn query<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<LogQu
     }
     query.follow = given.flag("follow", false)?;
     query.invert = given.flag("invert", false)?;
+    query.exact = given.flag("exact", false)?;
+    let has_line_filter = ["tail", "until", "stream", "grep"].iter().any(|it| given.first(it).is_some());
+    if query.exact && (query.follow || has_line_filter) {
+        wrong
+            .push("parameter 'exact' cannot be combined with 'follow', 'tail', 'until', 'stream' or 'grep'".to_owned());
+    }
     let place = request.headers.get("last-event-id").and_then(|it| it.to_str().ok()).or_else(|| given.first("after"));
     if let Some(text) = place {
         match read_place(text) {
@@ -293,6 +303,8 @@ fn line(it: &Line) -> v3::LoggedLine {
         node: it.node.to_string(),
         stream: it.said.stream.name().to_owned(),
         text: it.said.text.clone(),
+        data: it.said.data.as_ref().map(|it| STANDARD.encode(it)),
+        last: it.said.last,
     }
 }
 

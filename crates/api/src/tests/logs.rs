@@ -28,6 +28,8 @@ fn lines(n: u64, lines: &[(u64, &str)]) -> LogLines {
         stream: if text.starts_with("err") { Stream::Stderr } else { Stream::Stdout },
         text: (*text).to_owned(),
         place: LogPlace { born_ns: NOON_NS, inode: n, offset: 100 * (at as u64 + 1), told: 0 },
+        data: None,
+        last: false,
     };
     let until_ns = lines.last().map_or(0, |it| NOON_NS + it.0 * SECOND_NS);
     LogLines {
@@ -189,4 +191,20 @@ async fn a_node_that_has_much_waits_for_one_that_is_slow_and_memory_has_a_bound(
     assert!(told.len() <= 17 << 20, "{} bytes", told.len());
     let said = told.lines().filter(|it| it.contains("together have more than 16 MiB")).count();
     assert_eq!(said, 1, "it is said, once");
+}
+
+#[tokio::test]
+async fn exact_output_is_sent_in_base64() {
+    let world = World::new();
+    let mut chunk = lines(1, &[(0, "")]);
+    (chunk.lines[0].data, chunk.lines[0].last) = (Some(vec![0xff, 0, b'\t']), true);
+    world.fake.set_logs("n1", vec![LogAnswer::Lines(chunk), LogAnswer::End]);
+    let json = [("accept", "application/x-ndjson")];
+    let row = world.send("GET /v3/logs?app=/web&exact=true", &json, "").await.text;
+    let row: Value = serde_json::from_str(&row).unwrap();
+    assert_eq!((&row["data"], &row["last"]), (&json!("/wAJ"), &json!(true)));
+    assert!(world.fake.log_queries()[0].exact);
+
+    assert_eq!(world.send("GET /v3/logs?app=/web&exact=true", &TEXT, "").await.status, 422);
+    assert_eq!(world.send("GET /v3/logs?app=/web&exact=true&tail=1", &json, "").await.status, 422);
 }

@@ -21,6 +21,12 @@ pub struct LoggedLine {
     pub stream: String,
     /// The line, without its end.
     pub text: String,
+    /// With `exact=true`: a chunk of a job's output in Base64, in place of `text`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data: Option<String>,
+    /// With `exact=true`: whether this is the instance's last chunk.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub last: bool,
 }
 
 /// What is said about lines that are missing.

@@ -242,6 +242,9 @@ pub struct LogQuery {
     /// Behind these places: what was told before. `since_ns` and `tail` are for containers without one.
     #[serde(default)]
     pub after: BTreeMap<LogSource, LogPlace>,
+    /// Requests a job's exact output instead of lines, where the agent has captured it. Older agents ignore this.
+    #[serde(default)]
+    pub exact: bool,
 }
 
 /// A container, as far as its log goes.
@@ -324,6 +327,12 @@ pub struct LoggedLine {
     pub text: String,
     /// The place behind it.
     pub place: LogPlace,
+    /// A chunk of exact output, in place of `text`. See [`LogQuery::exact`].
+    #[serde(default, with = "serde_bytes", skip_serializing_if = "Option::is_none")]
+    pub data: Option<Vec<u8>>,
+    /// Whether this is the container's last chunk.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub last: bool,
 }
 
 /// Lines that were left out.

@@ -37,7 +37,7 @@ pub(super) const APP: &[Name] = &[
 /// A port that has more to say than its number.
 pub(super) const PORT: &[Name] = &[
     ("port", "Its number in the container."),
-    ("host", "Its number on the node; any free one by default."),
+    ("host", "Its number on the node: 0 for any free port, `false` to keep it unpublished on a named network."),
     ("protocol", "`tcp`, `udp` or `udp,tcp`."),
     ("service", "Its number for load balancers."),
     ("labels", "Labels of the port."),

@@ -9,7 +9,7 @@ use api::v2;
 use api::v3::{ExecEnd, TerminalSize};
 use clap::Args;
 use futures::{SinkExt, StreamExt};
-use std::io::Read;
+use std::io::{ErrorKind, Read};
 use std::thread;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -70,7 +70,7 @@ impl Exec {
         let raw = if tty && is_terminal { Raw::begin() } else { None };
         let ended = self.converse(session, &mut socket, raw.is_some()).await;
         drop(raw);
-        let ended = ended?;
+        let ended = ended.map_err(|it| it.fail_on_closed_pipe("the command is stopped if it was still running"))?;
         match (ended.exit_code, ended.message) {
             (Some(0), _) => Ok(()),
             (Some(code), _) => Err(Error::new(Kind::Inside(code.clamp(1, 255) as u8), "")),
@@ -131,8 +131,14 @@ impl Exec {
             // By itself, and never awaited: a read of a terminal ends when somebody types.
             thread::spawn(move || {
                 let mut chunk = vec![0; CHUNK_BYTES];
-                while let Ok(n @ 1..) = stdin.read(&mut chunk) {
-                    if typed.blocking_send(on_channel(0, &chunk[..n])).is_err() {
+                loop {
+                    let input = match stdin.read(&mut chunk) {
+                        Ok(0) => return,
+                        Ok(n) => Ok(on_channel(0, &chunk[..n])),
+                        Err(err) if err.kind() == ErrorKind::Interrupted => continue,
+                        Err(err) => Err(err),
+                    };
+                    if typed.blocking_send(input).is_err() {
                         return;
                     }
                 }
@@ -143,7 +149,12 @@ impl Exec {
             loop {
                 let message = tokio::select! {
                     key = keys.recv() => match key {
-                        Some(key) => key,
+                        Some(Ok(key)) => key,
+                        // The command must not take partial input for all of it.
+                        Some(Err(err)) => {
+                            let err = Error::new(Kind::Unexpected, format!("cannot read stdin: {err}"));
+                            return err.hint("`--no-stdin` runs the command without input");
+                        }
                         None => break,
                     },
                     size = resized.next() => on_channel(4, &serde_json::to_vec(&size).unwrap_or_default()),
@@ -153,7 +164,7 @@ impl Exec {
                 }
             }
             let _ = say.send(on_channel(255, &[0])).await;
-            std::future::pending::<()>().await;
+            std::future::pending::<Error>().await
         };
         let down = async {
             // The server says now and then that the connection is well: a terminal that nobody answers is given back.
@@ -161,7 +172,7 @@ impl Exec {
                 let Message::Binary(bytes) = message else { continue };
                 match bytes.split_first() {
                     Some((1, text)) => session.raw(text)?,
-                    Some((2, text)) => session.raw_error(text),
+                    Some((2, text)) => session.raw_error(text)?,
                     Some((3, end)) => return Ok(serde_json::from_slice(end).unwrap_or_default()),
                     _ => {}
                 }
@@ -170,7 +181,7 @@ impl Exec {
         };
         tokio::select! {
             ended = down => ended,
-            () = up => Ok(ExecEnd::default()),
+            err = up => Err(err),
         }
     }
 }

@@ -1,7 +1,10 @@
 //! `ekiden run`.
 
+mod output;
+
 use crate::appfile;
 use crate::error::{Error, Kind, Result};
+use crate::progress::Reasons;
 use crate::remote::Request;
 use crate::session::Session;
 use crate::stream::Stream;
@@ -12,11 +15,19 @@ use crate::verbs::{deploy, env};
 use api::v2::{AppSingle, DeploymentResult};
 use api::v3::{AppSummary, Deployed, Deployment, EnvironmentList, EnvironmentRequest, JobRun};
 use clap::Args;
+use output::Output;
+use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 use std::time::Duration;
 
 /// What ran can be looked at for so much longer, where nobody waited for it.
 const KEPT: Duration = Duration::from_hours(24);
+
+/// The labels that define an app's release command. A one-off copy must not run it.
+const RELEASE_LABELS: &str = "EKIDEN_RELEASE";
+
+/// How many polls a run may take to start before the reason for the wait is printed: five seconds.
+const QUIET_POLLS: u32 = 50;
 
 /// Run a job now, or a command with all that an app has.
 #[derive(Clone, Debug, Args)]
@@ -65,10 +76,11 @@ impl Run {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         if self.command.is_empty() {
             let accepted = self.restart(session).await?;
-            return self.watch(session, accepted).await;
+            return self.watch(session, accepted).await.map_err(|it| it.fail_on_closed_pipe("the job continues"));
         }
         let (place, accepted) = self.begin(session).await?;
         let ended = self.watch(session, accepted).await;
+        let ended = ended.map_err(|it| it.fail_on_closed_pipe("the command is stopped if it was still running"));
         let is_over = |it: &Error| !matches!(it.kind, Kind::Unreachable | Kind::Temporary | Kind::Interrupted);
         if !self.detach && ended.as_ref().err().is_none_or(is_over) {
             place.clear(session).await?;
@@ -127,6 +139,9 @@ impl Run {
     /// The app's definition as that of a job with this command.
     fn definition(&self, app: &Value) -> Result<Map<String, Value>> {
         let mut job = appfile::once(app, &self.command).map_err(|what| Error::new(Kind::Usage, what))?;
+        if let Some(labels) = job["labels"].as_object_mut() {
+            labels.retain(|name, _| !name.starts_with(RELEASE_LABELS));
+        }
         job["labels"]["EKIDEN_TIMEOUT"] = self.timeout.as_secs().max(1).to_string().into();
         for (name, value) in &self.variables {
             job["env"][name] = value.as_str().into();
@@ -147,38 +162,58 @@ impl Run {
         }
         let Accepted { app, deployment, .. } = accepted;
         session.set_following([deployment.clone()]);
-        let logs = Logs::of_deployment(&deployment);
-        let mut lines = Stream::new(false, None);
-        let mut told = Vec::new();
+        // Formats for programs list log lines instead.
+        let mut output = session.is_for_people().then(|| Output::new(&deployment));
+        let (logs, mut lines) = (Logs::of_deployment(&deployment), Stream::new(false, None));
+        let (mut reasons, mut n_polls) = (Reasons::default(), 0_u32);
         let ended = loop {
-            let answer = session.ask::<Deployment>(Request::get(format!("/v3/deployments/{deployment}"))).await;
-            let seen = match answer {
-                Ok((seen, _)) => seen,
-                // As while the cluster elects a leader.
-                Err(err) if matches!(err.kind, Kind::Unreachable | Kind::Temporary) => {
-                    tokio::time::sleep(session.pace().look * 4).await;
-                    continue;
-                }
-                Err(err) => return Err(err),
-            };
-            if seen.status == "running" && seen.waiting != told {
-                told.clone_from(&seen.waiting);
-                for it in &told {
-                    session.note(it);
-                }
-            }
+            let seen: Deployment = ask_patiently(session, format!("/v3/deployments/{deployment}")).await?;
             // After the look: what it wrote before its end is read.
-            logs.print_new(session, &mut lines).await?;
+            match &mut output {
+                Some(_) if seen.status != "running" => {}
+                Some(output) => output.copy(session).await?,
+                None => logs.print_new(session, &mut lines).await?,
+            }
             if seen.status != "running" {
                 break seen;
+            }
+            n_polls = n_polls.saturating_add(1);
+            if n_polls > QUIET_POLLS && !output.as_ref().is_some_and(Output::has_started) {
+                for it in reasons.new_among(&seen.waiting) {
+                    session.note(it);
+                }
             }
             tokio::time::sleep(session.pace().look).await;
         };
         session.set_following([]);
-        let (summary, _) = session.ask::<AppSummary>(Request::get(format!("/v3/apps{app}"))).await?;
+        let summary: AppSummary = ask_patiently(session, format!("/v3/apps{app}")).await?;
         let of_this = |it: &JobRun| it.deployment.as_ref() == Some(&deployment);
         let run = summary.job.into_iter().flat_map(|it| it.runs).find(of_this).unwrap_or_default();
-        conclude(session, &app, &ended, &run)
+        let problem = match &mut output {
+            Some(output) => output.finish(session, &run).await?,
+            None => None,
+        };
+        if session.is_json() {
+            session.json(&json!({ "app": app, "deployment": ended.id, "run": run }))?;
+        }
+        let result = conclude(&app, !self.command.is_empty(), &ended, &run);
+        let Some(problem) = problem else { return result };
+        let kind = result.err().map_or(Kind::Unexpected, |it| it.kind);
+        let err = Error::new(kind, format!("the output is incomplete: {problem}"));
+        let err = err.detail(format!("the command itself exited with code {}", run.exit_code.unwrap_or(0)));
+        Err(err.hint(format!("`ekiden logs {app}` prints what the container's log holds")))
+    }
+}
+
+/// Repeats a request while the cluster is unavailable, as it is during a leader election.
+async fn ask_patiently<T: DeserializeOwned>(session: &Session<'_>, path: String) -> Result<T> {
+    loop {
+        match session.ask::<T>(Request::get(&path)).await {
+            Err(err) if matches!(err.kind, Kind::Unreachable | Kind::Temporary) => {
+                tokio::time::sleep(session.pace().look * 4).await;
+            }
+            result => return result.map(|it| it.0),
+        }
     }
 }
 
@@ -200,18 +235,24 @@ impl Place {
     }
 }
 
-fn conclude(session: &mut Session<'_>, app: &str, ended: &Deployment, run: &JobRun) -> Result<()> {
-    if session.is_json() {
-        session.json(&json!({ "app": app, "deployment": ended.id, "run": run }))?;
-    }
+/// Turns the end of a run into the command's result.
+fn conclude(app: &str, is_one_off: bool, ended: &Deployment, run: &JobRun) -> Result<()> {
     match (run.result.as_deref(), run.exit_code) {
         (Some("succeeded"), _) => Ok(()),
-        (Some("failed"), Some(code)) => Err(Error::new(Kind::Inside(code.clamp(1, 255) as u8), "")),
+        (Some("failed"), Some(code)) => {
+            // A program explains its own exit code, unless it was killed or never started.
+            let why = run.message.as_deref().filter(|it| !it.ends_with(&format!("exited with code {code}")));
+            Err(Error::new(Kind::Inside(code.clamp(1, 255) as u8), why.unwrap_or_default()))
+        }
         _ => {
-            let kind = if ended.status == "failed" { Kind::Failed } else { Kind::Overtaken };
-            let why = if ended.waiting.is_empty() { run.message.clone() } else { Some(ended.waiting.join("; ")) };
-            let why = why.unwrap_or_else(|| format!("its deployment was {}", ended.status));
-            Err(Error::new(kind, why).hint(format!("`ekiden explain {app}` may say more")))
+            let has_failed = ended.status == "failed" || run.result.as_deref() == Some("failed");
+            let why = run.message.clone().or_else(|| (!ended.waiting.is_empty()).then(|| ended.waiting.join("; ")));
+            let why = why.unwrap_or_else(|| format!("the deployment ended with status {}", ended.status));
+            let kind = if has_failed { Kind::Failed } else { Kind::Overtaken };
+            let what = if is_one_off { "the command" } else { app };
+            let err = Error::new(kind, format!("{what} did not complete: {why}"));
+            // The temporary job of a one-off command is removed, so there is nothing left to explain.
+            Err(if is_one_off { err } else { err.hint(format!("`ekiden explain {app}` shows details")) })
         }
     }
 }
