@@ -192,7 +192,7 @@ impl fmt::Display for Error {
     /// Several lines, each ended, with nothing in them that could steer a terminal.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let code = self.code.as_ref().map(|it| format!(" {}", text::line(it))).unwrap_or_default();
-        writeln!(f, "error{code}: {}", text::block(&self.what))?;
+        writeln!(f, "error{code}: {}", text::block(&grouped(&self.what)))?;
         if let Some(at) = &self.at {
             writeln!(f, "  at: {}", text::line(at))?;
         }
@@ -212,12 +212,53 @@ impl fmt::Display for Error {
     }
 }
 
+/// Rewrites a server's list of the form `app 'A' PROBLEM; app 'B' PROBLEM` so that each problem appears once, on a line of
+/// its own and followed by its apps.
+fn grouped(message: &str) -> String {
+    let items = message.strip_prefix("app '").map(|it| it.split("; app '").map(|it| it.split_once("' ")));
+    let items: Vec<_> = items.and_then(Iterator::collect::<Option<_>>).unwrap_or_default();
+    if items.len() < 2 {
+        return message.to_owned();
+    }
+    let mut problems: Vec<(&str, &str, Vec<&str>)> = Vec::new();
+    for (app, problem) in items {
+        // The server ends a long list with a count of the rest.
+        let problem = problem.rsplit_once("; and ").filter(|it| it.1.ends_with(" more")).map_or(problem, |it| it.0);
+        // What follows the first clause is advice, which may vary with the app.
+        match problems.iter_mut().find(|it| it.0.split("; ").next() == problem.split("; ").next()) {
+            Some((_, _, others)) => others.push(app),
+            None => problems.push((problem, app, Vec::new())),
+        }
+    }
+    let lines = problems.iter().map(|(problem, app, others)| match &others[..] {
+        [] => format!("app '{app}' {problem}"),
+        _ => format!("app '{app}' {problem}\n    also in: {}", others.join(", ")),
+    });
+    let rest = message.rsplit_once("; ").map(|it| it.1).filter(|it| it.starts_with("and ") && it.ends_with(" more"));
+    lines.chain(rest.map(str::to_owned)).collect::<Vec<_>>().join("\n  ")
+}
+
 impl From<std::io::Error> for Error {
     /// For writes to stdout.
     fn from(err: std::io::Error) -> Self {
         match err.kind() {
             std::io::ErrorKind::BrokenPipe => Self::new(Kind::ClosedPipe, "the reader of the output is gone"),
             _ => Self::new(Kind::Unexpected, format!("cannot write the output: {err}")),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_problem_that_several_apps_share_is_printed_once() {
+        let list = "app '/a' names x: wrong; see y; app '/b' names z; app '/c' names x: wrong; see y; and 3 more";
+        let expect = "app '/a' names x: wrong; see y\n    also in: /c\n  app '/b' names z\n  and 3 more";
+        assert_eq!(grouped(list), expect);
+        for other in ["app '/a' names x; and 3 more", "something else; app '/b' names z"] {
+            assert_eq!(grouped(other), other);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! What is to be deployed, as the command line says it: for `ekiden deploy`, and for `ekiden plan`, which saves it.
 
-use crate::appfile::App;
+use crate::appfile::{App, Fault};
 use crate::error::{Error, Kind, Result};
 use crate::file::{self, Reading, Source};
 use crate::session::Session;
@@ -102,6 +102,10 @@ impl Wanted {
 
     /// Says where in the files it stands what is refused, unless it is none of the apps.
     pub(crate) fn blame(&self, err: Error) -> Error {
+        if let (true, [source, ..]) = (err.violations.is_empty(), &self.sources[..]) {
+            let reword = |it: &str| Fault::in_terms_of(source.text(), it).into_boxed_str();
+            return Error { what: reword(&err.what), hint: err.hint.as_deref().map(reword), ..err };
+        }
         let place = |(path, error): &(String, String)| Some((path.strip_prefix("/apps")?.to_owned(), error.clone()));
         match err.violations.iter().map(place).collect::<Option<Vec<_>>>() {
             Some(violations) => file::blame(Error { violations, ..err }, &self.sources),

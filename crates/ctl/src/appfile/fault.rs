@@ -1,7 +1,10 @@
 //! What is wrong with a file, shown where it stands.
 
-use super::tree::Place;
+mod keys;
+
+use super::tree::{self, Place};
 use crate::error::{Error, Kind};
+use std::collections::BTreeSet;
 
 /// Longer lines are not shown.
 const SHOWN_MAX: usize = 160;
@@ -21,6 +24,12 @@ pub(crate) struct Fault {
 }
 
 impl Fault {
+    /// Rewrites a server's message about a file of this text in the file's own keys, unless it uses Marathon's fields.
+    pub(crate) fn in_terms_of(text: &str, message: &str) -> String {
+        let uses_short_forms = tree::parse(text).is_ok_and(|it| keys::uses_short_forms(&it));
+        if uses_short_forms { keys::in_file_terms(message) } else { message.to_owned() }
+    }
+
     pub(crate) fn new(at: Place, what: impl Into<String>) -> Self {
         Self { at, what: what.into(), hint: None, is_void: false }
     }
@@ -66,7 +75,12 @@ impl Fault {
 
 /// All that is wrong with a file of this text, as one error.
 pub(crate) fn refuse(file: &str, text: &str, faults: &[Fault]) -> Error {
-    if let [fault] = faults {
+    let root = tree::parse(text).ok();
+    let translated = faults.iter().map(|it| root.as_ref().map_or_else(|| it.clone(), |root| keys::translate(it, root)));
+    // Apps that inherit a wrong value all report the same fault.
+    let mut seen = BTreeSet::new();
+    let faults: Vec<Fault> = translated.filter(|it| seen.insert((it.at.line, it.at.column, it.what.clone()))).collect();
+    if let [fault] = &faults[..] {
         let err = Error::new(Kind::Invalid, fault.what.clone()).at(fault.place(file));
         return fault.shown(text).into_iter().fold(err, Error::detail);
     }

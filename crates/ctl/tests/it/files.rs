@@ -168,3 +168,19 @@ async fn editors_are_told_what_a_file_has() {
     let schema = User::default().run("", "schema -o jsonpath=$.definitions.app.properties.image.type").await;
     check(&schema, "-- stdout\nstring\n-- exit 0\n");
 }
+
+#[tokio::test]
+async fn a_rejection_is_printed_once_with_the_keys_of_the_file() {
+    let (_dir, user) = user(&[("ekiden.yaml", FILE)]);
+    let problem = "names '${service.db}': its port varies: give it a 'hostPort', or not";
+    let message = format!("app '/demo/web' {problem}; app '/demo/worker' {problem}");
+    let fake = Fake::new().on("GET /v2/apps/demo/web", 404, json!({ "message": "no" })).on(
+        "POST /v3/deploy?strict=true",
+        422,
+        json!({ "message": message }),
+    );
+    let seen = fake.run_as(&user, "deploy").await;
+    assert_eq!(seen.matches("${service.db}").count(), 1, "{seen}");
+    assert!(seen.contains("host: 15432") && seen.contains("also in: /demo/worker"), "{seen}");
+    assert!(!seen.contains("hostPort"), "{seen}");
+}
