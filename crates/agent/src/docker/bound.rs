@@ -165,8 +165,15 @@ fn make_place(opened: &OwnedFd, place: &Path) -> io::Result<()> {
 
 /// Opens where a path leads, if that is below one of `allowed`; makes directories where nothing is.
 fn open(path: &str, allowed: &[PathBuf]) -> Result<OwnedFd, VolumeError> {
-    let failed =
-        |error: Errno| VolumeError::Bind { path: path.to_owned(), problem: io::Error::from(error).to_string() };
+    let failed = |error: Errno| {
+        let problem = match error {
+            Errno::NOSYS => "the openat2 system call is unavailable: it needs Linux 5.6 or later, and \
+                             RestrictSUIDSGID=no in the agent's systemd unit"
+                .to_owned(),
+            error => io::Error::from(error).to_string(),
+        };
+        VolumeError::Bind { path: path.to_owned(), problem }
+    };
     let mut last = Errno::LOOP;
     for _ in 0..TRIES {
         // Links are followed here, and nowhere after this.
@@ -232,7 +239,7 @@ pub(super) async fn engine_sees_mounts(host: &str) -> Result<(), String> {
     match (namespace("self"), namespace(&engine)) {
         (Ok(own), Ok(engine)) if own != engine => Err("the agent runs in a mount namespace of its own, such as \
              systemd's Protect… and Private… settings make, so that Docker would not see what it mounts: install \
-             deploy/systemd/ekiden-agent-volumes.conf"
+             ekiden-agent-volumes.conf (in /usr/share/doc/ekiden/examples or deploy/systemd) as its first lines describe"
             .to_owned()),
         _ => Ok(()),
     }
