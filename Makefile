@@ -31,7 +31,7 @@ clean-demo: ## Removes the demo's service, stops Ekiden and forgets its data.
 	rm -rf .demo
 
 test: ## Runs every test: unit, property, simulation, end to end on real Docker and Consul.
-	scripts/setup $(TESTED_WITH)
+	scripts/setup $(TESTED_WITH) compose
 	scripts/ui --if-possible
 	cargo build --workspace --locked
 	EKIDEN_E2E=$$({ scripts/setup $(TESTED_WITH) && scripts/ui --if-possible; } 2>&1 | grep -q 'not available' || echo require) \
