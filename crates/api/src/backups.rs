@@ -6,7 +6,6 @@
 use crate::{snapshot, time, v3};
 use bytes::Bytes;
 use cluster::{ClusterId, Timestamp};
-use object_store::buffered::BufWriter;
 use object_store::{ObjectStore, ObjectStoreExt as _};
 use prometheus::{IntCounter, IntGauge};
 use std::path::{Path, PathBuf};
@@ -252,6 +251,7 @@ pub(crate) fn is_past(then: Timestamp, time: Duration, now: Timestamp) -> bool {
 /// A place for backups beyond this machine.
 struct Bucket {
     objects: Arc<dyn ObjectStore>,
+    uploads: Arc<dyn ObjectStore>,
     prefix: object_store::path::Path,
 }
 
@@ -259,13 +259,13 @@ impl Bucket {
     /// What is in this folder.
     fn open(config: &store::Config, folder: &str) -> Result<Self, String> {
         let (objects, prefix) = config.open()?;
-        Ok(Self { objects, prefix: prefix.join(folder) })
+        let (uploads, _) = config.open_for_uploads()?;
+        Ok(Self { objects, uploads, prefix: prefix.join(folder) })
     }
 
     async fn put(&self, name: &str, bytes: &[u8]) -> Result<(), String> {
         let to = self.prefix.clone().join(name);
-        // In parts: a request has half a minute.
-        let mut writer = BufWriter::new(Arc::clone(&self.objects), to.clone());
+        let mut writer = store::writer(Arc::clone(&self.uploads), to.clone(), bytes.len() as u64);
         writer.write_all(bytes).await.map_err(|it| it.to_string())?;
         writer.shutdown().await.map_err(|it| it.to_string())?;
         tracing::info!(file = %to, "wrote a backup into the bucket");

@@ -1,14 +1,30 @@
 //! A place for files that outlive a machine: a directory, or a bucket of an S3-compatible service. Operators name it in the same
 //! words wherever there is one.
 
+mod proxy;
+
 use cluster::Clear;
-use object_store::ObjectStore;
-use object_store::aws::AmazonS3Builder;
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
+use object_store::buffered::BufWriter;
 use object_store::local::LocalFileSystem;
 use object_store::path::Path as Prefix;
+use object_store::{ClientConfigKey, ObjectStore, RetryConfig};
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+
+/// The time limit of a request that uploads one part. The client's default, 30 seconds, is too short for slow links.
+const UPLOAD_TIMEOUT: &str = "10m";
+
+/// The number of retries of other requests. With few, the cause of a failure reaches the caller before it times out.
+const RETRIES: usize = 4;
+
+/// The smallest part of an upload, in bytes, and the most parts. S3 allows 10 000.
+const PART_SIZE_MIN: u64 = 8 << 20;
+const PARTS_MAX: u64 = 9_000;
+
+/// The number of parts that are uploaded concurrently.
+const CONCURRENT_PARTS: usize = 4;
 
 /// What an operator wrote.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -74,6 +90,24 @@ impl Config {
     /// # Errors
     /// Why it cannot be used, in words.
     pub fn open(&self) -> Result<(Arc<dyn ObjectStore>, Prefix), String> {
+        self.open_with(|it| it.with_retry(RetryConfig { max_retries: RETRIES, ..RetryConfig::default() }))
+    }
+
+    /// Opens the store with time limits that suit large uploads; see [`writer`].
+    ///
+    /// # Errors
+    /// The reason why the store cannot be used.
+    pub fn open_for_uploads(&self) -> Result<(Arc<dyn ObjectStore>, Prefix), String> {
+        self.open_with(|it| match std::env::var_os("AWS_TIMEOUT") {
+            Some(_) => it,
+            None => it.with_config(AmazonS3ConfigKey::Client(ClientConfigKey::Timeout), UPLOAD_TIMEOUT),
+        })
+    }
+
+    fn open_with(
+        &self,
+        configure: impl FnOnce(AmazonS3Builder) -> AmazonS3Builder,
+    ) -> Result<(Arc<dyn ObjectStore>, Prefix), String> {
         let Some(rest) = self.store.strip_prefix("s3://") else {
             let objects = LocalFileSystem::new_with_prefix(&self.store).map_err(|it| it.to_string())?;
             return Ok((Arc::new(objects.with_automatic_cleanup(true)), Prefix::default()));
@@ -90,14 +124,42 @@ impl Config {
         if let Some((id, secret)) = &self.key {
             builder = builder.with_access_key_id(id).with_secret_access_key(String::from_utf8_lossy(secret.expose()));
         }
-        let objects = builder.build().map_err(|it| it.to_string())?;
+        let objects = proxy::configure(configure(builder)).build().map_err(|it| it.to_string())?;
         Ok((Arc::new(objects), Prefix::parse(prefix).map_err(|it| it.to_string())?))
     }
+}
+
+/// Returns a writer that uploads an object of `size` bytes in parts.
+pub fn writer(objects: Arc<dyn ObjectStore>, path: Prefix, size: u64) -> BufWriter {
+    BufWriter::with_capacity(objects, path, part_size(size) as usize).with_max_concurrency(CONCURRENT_PARTS)
+}
+
+fn part_size(size: u64) -> u64 {
+    size.div_ceil(PARTS_MAX).max(PART_SIZE_MIN)
+}
+
+/// Formats an error with the causes that its own message omits, such as "connection refused".
+pub fn describe(error: &dyn std::error::Error) -> String {
+    let mut text = error.to_string();
+    for cause in std::iter::successors(error.source(), |it| it.source()).map(ToString::to_string) {
+        if !text.contains(&cause) {
+            text = format!("{text}: {cause}");
+        }
+    }
+    text
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn uploads_of_any_size_stay_within_the_part_limits_of_s3() {
+        for size in [0, 1 << 20, 100 << 30, 5 << 40] {
+            let part = part_size(size);
+            assert!((5 << 20..=5 << 30).contains(&part) && size.div_ceil(part) <= 10_000, "{size}: {part}");
+        }
+    }
 
     #[test]
     fn what_is_no_place_is_refused_with_its_key() {
