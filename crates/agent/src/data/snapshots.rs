@@ -1,192 +1,193 @@
 //! Where snapshots of data are kept: a directory, or a bucket of an S3-compatible service.
 //!
-//! Beside the data of each snapshot is what is known of them, and that is written last: what has no such file is not there.
+//! A snapshot is two objects, its data and its description. The description is written last, and its name alone decides
+//! that the snapshot exists: one that cannot be read is broken, not missing.
 
+use super::download;
 use cluster::agent::{DataState, dir_name};
-use cluster::{DataSnapshot, SnapshotName};
+use cluster::{AppId, DataSnapshot, PathId, SnapshotName, Timestamp};
 use futures::{StreamExt as _, TryStreamExt as _};
-use object_store::buffered::BufWriter;
+use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::{GetResultPayload, ObjectStore, ObjectStoreExt as _};
 use std::collections::BTreeMap;
-use std::io::{self, Read};
+use std::error::Error;
+use std::io::Read;
 use std::sync::Arc;
 use tokio::io::AsyncWriteExt as _;
 use tokio_util::io::{StreamReader, SyncIoBridge};
 
-/// The data of a snapshot, and what is known of them.
+/// The extensions of a snapshot's data and of its description.
 const DATA: &str = "zst";
-const ABOUT: &str = "json";
+const DESCRIPTION: &str = "json";
 
-/// So many descriptions are read at once.
-const READ_AT_ONCE: usize = 16;
+/// The number of descriptions that are read concurrently.
+const CONCURRENT_READS: usize = 16;
 
 /// A place for snapshots. Clones are the same.
 #[derive(Clone, Debug)]
 pub(super) struct Store {
     objects: Arc<dyn ObjectStore>,
+    /// The same store, with time limits that suit large uploads.
+    uploads: Arc<dyn ObjectStore>,
     prefix: Path,
-    /// For people.
-    pub(super) place: String,
-}
-
-/// Why something could not be read or written there.
-#[derive(Debug, thiserror::Error)]
-#[error("the store of snapshots at {place}: {problem}")]
-pub(super) struct Error {
+    /// The directory or bucket, as configured.
     place: String,
-    problem: String,
 }
 
 impl Store {
     /// The one that an operator named; made where it is a directory that is missing.
-    pub(super) fn open(config: &store::Config) -> Result<Self, Error> {
+    pub(super) fn open(config: &store::Config) -> Result<Self, String> {
         let place = config.store.clone();
-        let failed = |problem: String| Error { place: place.clone(), problem };
+        let failed = |problem: String| format!("cannot open snapshot store {place}: {problem}");
         if !store::is_bucket(&place) {
             std::fs::create_dir_all(&place).map_err(|it| failed(it.to_string()))?;
         }
         let (objects, prefix) = config.open().map_err(failed)?;
-        Ok(Self { objects, prefix, place })
+        let (uploads, _) = config.open_for_uploads().map_err(failed)?;
+        Ok(Self { objects, uploads, prefix, place })
     }
 
-    fn failed(&self, problem: &impl ToString) -> Error {
-        Error { place: self.place.clone(), problem: problem.to_string() }
+    fn failed(&self, action: &str, error: &dyn Error) -> String {
+        format!("cannot {action} snapshot store {}: {}", self.place, store::describe(error))
     }
 
-    fn path(&self, snapshot: &DataSnapshot, kind: &str) -> Path {
-        let dir = self.prefix.clone().join(dir_name(snapshot.name.as_str().trim_start_matches('/')));
-        dir.join(format!("{}.{kind}", snapshot.taken))
+    fn directory(&self, name: &PathId) -> Path {
+        self.prefix.clone().join(dir_name(name.as_str().trim_start_matches('/')))
     }
 
-    /// Keeps a file as the data of a snapshot.
-    pub(super) async fn keep(&self, snapshot: &DataSnapshot, file: &std::path::Path) -> Result<(), Error> {
-        let mut from = tokio::fs::File::open(file).await.map_err(|it| self.failed(&it))?;
-        let mut to = BufWriter::new(Arc::clone(&self.objects), self.path(snapshot, DATA));
-        let copied = async {
-            tokio::io::copy(&mut from, &mut to).await?;
-            to.shutdown().await
+    fn path(&self, name: &PathId, taken: Timestamp, extension: &str) -> Path {
+        self.directory(name).join(format!("{taken}.{extension}"))
+    }
+
+    /// Returns the snapshot that a path is the description of. Other objects in the store are not Ekiden's.
+    fn described_by(&self, path: &Path) -> Option<(PathId, Timestamp)> {
+        let mut parts = path.as_ref().rsplit('/');
+        let taken = parts.next()?.strip_suffix(DESCRIPTION)?.strip_suffix('.')?.parse().ok()?;
+        // `dir_name` escapes the slashes of a name, and `Path` escapes the percent sign of that.
+        let name = PathId::parse(&parts.next()?.replace("%252f", "/")).ok()?;
+        (self.path(&name, taken, DESCRIPTION) == *path).then_some((name, taken))
+    }
+
+    /// Stores a file as the data of a snapshot. On success the snapshot survives a power loss.
+    pub(super) async fn keep(&self, snapshot: &DataSnapshot, file: &std::path::Path) -> Result<(), String> {
+        let result = self.write(snapshot, file).await.map_err(|it| self.failed("write to", &*it));
+        if result.is_err() {
+            let _ = self.remove(&snapshot.name, snapshot.taken).await;
+        }
+        result
+    }
+
+    async fn write(&self, snapshot: &DataSnapshot, file: &std::path::Path) -> Result<(), Box<dyn Error + Send + Sync>> {
+        let [data, description] = [DATA, DESCRIPTION].map(|it| self.path(&snapshot.name, snapshot.taken, it));
+        let mut from = tokio::fs::File::open(file).await?;
+        let mut to = store::writer(Arc::clone(&self.uploads), data.clone(), snapshot.kept_bytes);
+        if let Err(error) = tokio::io::copy(&mut from, &mut to).await {
+            // A bucket keeps, and bills for, the parts of an unfinished upload.
+            let _ = to.abort().await;
+            return Err(error.into());
+        }
+        to.shutdown().await?;
+        self.sync(&data).await?;
+        self.objects.put(&description, serde_json::to_vec_pretty(snapshot)?.into()).await?;
+        Ok(self.sync(&description).await?)
+    }
+
+    /// Flushes a file and its two parent directories to disk, which `object_store` does not do.
+    async fn sync(&self, path: &Path) -> std::io::Result<()> {
+        if store::is_bucket(&self.place) {
+            return Ok(());
+        }
+        let file = LocalFileSystem::new_with_prefix(&self.place)?.path_to_filesystem(path)?;
+        for path in file.ancestors().take(3) {
+            tokio::fs::File::open(path).await?.sync_all().await?;
+        }
+        Ok(())
+    }
+
+    /// Lists all snapshots, or those of one name.
+    pub(super) async fn list(&self, name: Option<&PathId>) -> Result<Vec<(DataSnapshot, DataState)>, String> {
+        if !store::is_bucket(&self.place) {
+            // `object_store` lists a missing directory as empty, but its disk may have been unmounted.
+            drop(tokio::fs::read_dir(&self.place).await.map_err(|it| self.failed("list", &it))?);
+        }
+        let prefix = name.map_or_else(|| self.prefix.clone(), |it| self.directory(it));
+        let objects = self.objects.list(Some(&prefix)).map_ok(|it| (it.location, it.size));
+        let sizes: BTreeMap<Path, u64> = objects.try_collect().await.map_err(|it| self.failed("list", &it))?;
+        let mut reads = Vec::new();
+        for (name, taken) in sizes.keys().filter_map(|it| self.described_by(it)) {
+            let size = sizes.get(&self.path(&name, taken, DATA)).copied().unwrap_or_default();
+            reads.push(self.inspect(name, taken, size));
+        }
+        let all: Vec<_> = futures::stream::iter(reads).buffered(CONCURRENT_READS).collect().await;
+        Ok(all.into_iter().flatten().collect())
+    }
+
+    /// Returns a snapshot and its state, given the size of its data in the store.
+    async fn inspect(&self, name: PathId, taken: Timestamp, size: u64) -> Option<(DataSnapshot, DataState)> {
+        let id = SnapshotName { name: name.clone(), taken: Some(taken) };
+        let path = self.path(&name, taken, DESCRIPTION);
+        let bytes = async { self.objects.get(&path).await?.bytes().await };
+        let problem = match bytes.await.map(|it| serde_json::from_slice::<DataSnapshot>(&it)) {
+            Ok(Ok(snapshot)) if snapshot.id() == id => {
+                let state = defect(&snapshot, size).map_or(DataState::Kept, DataState::Broken);
+                return Some((snapshot, state));
+            }
+            Ok(Ok(other)) => format!("the description of {id} belongs to {}", other.id()),
+            Ok(Err(error)) => format!("the description of {id} is damaged: {error}"),
+            Err(error) => self.failed(&format!("read the description of {id} from"), &error),
         };
-        copied.await.map_err(|it| self.failed(&it))?;
-        let about = serde_json::to_vec_pretty(snapshot).map_err(|it| self.failed(&it))?;
-        let path = self.path(snapshot, ABOUT);
-        self.objects.put(&path, about.into()).await.map_err(|it| self.failed(&it)).map(drop)
+        // The app is unknown without the description. By default a snapshot is named after it.
+        let app = AppId::parse(name.as_str()).ok()?;
+        let snapshot = DataSnapshot { name, taken, app, volumes: Vec::new(), bytes: 0, kept_bytes: size };
+        Some((snapshot, DataState::Broken(problem)))
     }
 
-    /// All that are there, and how each is. What is no description of a snapshot is somebody else's.
-    pub(super) async fn list(&self) -> Result<Vec<(DataSnapshot, DataState)>, Error> {
-        let all = self.objects.list(Some(&self.prefix)).map_ok(|it| (it.location, it.size));
-        let sizes: BTreeMap<Path, u64> = all.try_collect().await.map_err(|it| self.failed(&it))?;
-        let read = async |path: &Path| {
-            let data = Path::parse(format!("{}{DATA}", path.as_ref().strip_suffix(ABOUT)?)).ok()?;
-            let bytes = self.objects.get(path).await.ok()?.bytes().await.ok()?;
-            let snapshot = serde_json::from_slice::<DataSnapshot>(&bytes).ok()?;
-            let lacks = lacks(&snapshot, sizes.get(&data).copied().unwrap_or_default());
-            Some((snapshot, lacks.map_or(DataState::Kept, DataState::Broken)))
-        };
-        let read = futures::stream::iter(sizes.keys()).map(read).buffer_unordered(READ_AT_ONCE);
-        Ok(read.filter_map(std::future::ready).collect().await)
+    /// Returns the snapshot with this name and time, or the newest with this name. Never falls back to an older one.
+    pub(super) async fn find(&self, name: &SnapshotName) -> Result<DataSnapshot, String> {
+        let all = self.list(Some(&name.name)).await?;
+        let matching = all.into_iter().filter(|it| name.taken.is_none_or(|taken| taken == it.0.taken));
+        match matching.max_by_key(|it| it.0.taken) {
+            Some((_, DataState::Broken(problem))) => Err(problem),
+            Some((snapshot, _)) => Ok(snapshot),
+            None => Err(format!("there is no such snapshot in {}; see `ekiden data list`", self.place)),
+        }
     }
 
-    /// The snapshot of this name.
-    pub(super) async fn find(&self, name: &SnapshotName) -> Result<Option<DataSnapshot>, Error> {
-        let is_it = |it: &DataSnapshot| it.name == name.name && name.taken.is_none_or(|taken| taken == it.taken);
-        Ok(self.list().await?.into_iter().map(|it| it.0).filter(is_it).max_by_key(|it| it.taken))
-    }
-
-    /// The data of a snapshot, to be read where reading may wait. What is shorter than it was is refused at once.
-    pub(super) async fn read(&self, snapshot: &DataSnapshot) -> Result<Box<dyn Read + Send>, Error> {
-        let found = self.objects.get(&self.path(snapshot, DATA)).await.map_err(|it| self.failed(&it))?;
-        if let Some(lacks) = lacks(snapshot, found.meta.size) {
-            return Err(self.failed(&lacks));
+    /// Opens the data of a snapshot for a thread that may block.
+    pub(super) async fn read(&self, snapshot: &DataSnapshot) -> Result<Box<dyn Read + Send>, String> {
+        let path = self.path(&snapshot.name, snapshot.taken, DATA);
+        let found = self.objects.get(&path).await.map_err(|it| self.failed("read from", &it))?;
+        if let Some(problem) = defect(snapshot, found.meta.size) {
+            return Err(problem);
         }
         Ok(match found.payload {
             GetResultPayload::File(file, _) => Box::new(file),
-            GetResultPayload::Stream(stream) => {
-                Box::new(SyncIoBridge::new(StreamReader::new(stream.map_err(io::Error::other))))
+            GetResultPayload::Stream(body) => {
+                let stream = download::resuming(Arc::clone(&self.objects), path, found.meta.size, body);
+                Box::new(SyncIoBridge::new(StreamReader::new(stream)))
             }
         })
     }
 
-    /// Removes a snapshot, first what makes it one.
-    pub(super) async fn remove(&self, snapshot: &DataSnapshot) -> Result<(), Error> {
-        for kind in [ABOUT, DATA] {
-            match self.objects.delete(&self.path(snapshot, kind)).await {
+    /// Removes a snapshot, its description first.
+    pub(super) async fn remove(&self, name: &PathId, taken: Timestamp) -> Result<(), String> {
+        for extension in [DESCRIPTION, DATA] {
+            match self.objects.delete(&self.path(name, taken, extension)).await {
                 Ok(()) | Err(object_store::Error::NotFound { .. }) => {}
-                Err(error) => return Err(self.failed(&error)),
+                Err(error) => return Err(self.failed("delete from", &error)),
             }
         }
         Ok(())
     }
 }
 
-/// What is wrong with a snapshot whose data have this size now; none where it is as it was kept.
-fn lacks(snapshot: &DataSnapshot, size: u64) -> Option<String> {
-    let kept = snapshot.kept_bytes;
-    (size != kept).then(|| format!("{} was cut short: it has {size} bytes of {kept}", snapshot.id()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use cluster::{AppId, Clear, PathId, Timestamp};
-
-    /// Keeps snapshots there, finds them, and removes them again.
-    async fn serves(config: &store::Config) {
-        let (store, temp) = (Store::open(config).unwrap(), tempfile::tempdir().unwrap());
-        let file = temp.path().join("data");
-        // More than is sent at once.
-        let bytes: Vec<u8> = (0..12_000_000_u32).map(|it| (it / 7) as u8).collect();
-        std::fs::write(&file, &bytes).unwrap();
-        let (name, app) = (PathId::parse("/pay/db").unwrap(), AppId::parse("/staging/db").unwrap());
-        let snapshot = |at| DataSnapshot {
-            name: name.clone(),
-            taken: Timestamp(at),
-            app: app.clone(),
-            volumes: vec!["data".to_owned()],
-            bytes: 5,
-            kept_bytes: bytes.len() as u64,
-        };
-        for at in [1_000, 2_000] {
-            store.keep(&snapshot(at), &file).await.unwrap();
-        }
-        let found = store.find(&"/pay/db".parse().unwrap()).await.unwrap();
-        assert_eq!(found, Some(snapshot(2_000)), "the newest");
-        assert_eq!(store.find(&snapshot(1_000).id()).await.unwrap(), Some(snapshot(1_000)));
-        assert_eq!(store.find(&"/db".parse().unwrap()).await.unwrap(), None);
-
-        let mut from = store.read(&snapshot(1_000)).await.unwrap();
-        let read = tokio::task::spawn_blocking(move || {
-            let mut all = Vec::new();
-            from.read_to_end(&mut all).map(|_| all)
-        });
-        assert!(read.await.unwrap().unwrap() == bytes);
-        let longer = DataSnapshot { kept_bytes: bytes.len() as u64 + 1, ..snapshot(1_000) };
-        assert!(store.read(&longer).await.err().unwrap().to_string().contains("was cut short"));
-        assert!(store.list().await.unwrap().iter().all(|it| it.1 == DataState::Kept));
-        store.objects.put(&store.path(&snapshot(1_000), DATA), "half".into()).await.unwrap();
-        let list = store.list().await.unwrap();
-        let broken = list.into_iter().find(|it| it.0 == snapshot(1_000)).unwrap().1;
-        assert!(matches!(&broken, DataState::Broken(why) if why.contains("has 4 bytes of 12000000")), "{broken:?}");
-        for at in [1_000, 2_000, 2_000] {
-            store.remove(&snapshot(at)).await.unwrap();
-        }
-        assert!(store.list().await.unwrap().is_empty());
+/// Returns why a snapshot whose data now has this size cannot be restored.
+fn defect(snapshot: &DataSnapshot, size: u64) -> Option<String> {
+    let (id, kept) = (snapshot.id(), snapshot.kept_bytes);
+    if size != kept {
+        return Some(format!("{id} was cut short: it has {size} bytes of {kept}"));
     }
-
-    #[tokio::test(flavor = "multi_thread")]
-    async fn a_directory_is_a_store() {
-        let temp = tempfile::tempdir().unwrap();
-        let store = temp.path().join("new/snapshots").display().to_string();
-        serves(&store::Config { store, endpoint: None, region: None, key: None }).await;
-    }
-
-    #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "needs a bucket: AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, BUCKET"]
-    async fn a_bucket_is_a_store() {
-        let var = |name| std::env::var(name).unwrap();
-        let key = Some((var("AWS_ACCESS_KEY_ID"), Clear::new(var("AWS_SECRET_ACCESS_KEY").into_bytes())));
-        let (store, endpoint) = (format!("s3://{}/prod", var("BUCKET")), Some(var("AWS_ENDPOINT_URL")));
-        serves(&store::Config { store, endpoint, region: Some("us-east-1".to_owned()), key }).await;
-    }
+    // Earlier releases stored empty dumps.
+    (snapshot.volumes.is_empty() && snapshot.bytes == 0).then(|| format!("{id} is an empty dump"))
 }

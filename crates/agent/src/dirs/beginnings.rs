@@ -1,9 +1,8 @@
 //! Volumes that begin with data: they are there when all of it is.
 
 use super::{Dirs, Error, RESERVATIONS, VOLUMES, absent_is_fine, sync_dir, write_synced};
-use cluster::InstanceId;
+use cluster::{InstanceId, SnapshotName};
 use std::fs::{self, DirBuilder};
-use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
@@ -52,10 +51,9 @@ impl Dirs {
         Ok(part)
     }
 
-    /// It could not be filled, for this reason: it goes.
-    pub(crate) fn no_part(part: &Path, source: io::Error) -> Error {
+    /// Removes a directory that could not be filled. If that fails, the next attempt removes it.
+    pub(crate) fn discard_part(part: &Path) {
         let _ = fs::remove_dir_all(part);
-        Error::Io { path: part.to_owned(), source }
     }
 
     /// It is full: these directories of it are the reservation's volumes from now on.
@@ -72,14 +70,36 @@ impl Dirs {
     }
 
     /// A command is about to read the data of an instance's new volumes.
-    pub(crate) fn note_beginning(&self, reservation: InstanceId, instance: InstanceId) -> Result<(), Error> {
-        write_synced(&self.note(reservation).with_extension(BEGINS), instance.to_string().as_bytes())
+    pub(crate) fn note_beginning(
+        &self,
+        reservation: InstanceId,
+        instance: InstanceId,
+        snapshot: &SnapshotName,
+    ) -> Result<(), Error> {
+        write_synced(&self.note(reservation).with_extension(BEGINS), format!("{instance}\n{snapshot}").as_bytes())
+    }
+
+    /// Returns the snapshot that a restore command has not finished reading. Earlier releases did not record it.
+    pub(crate) fn pending_restore(&self, reservation: InstanceId) -> Option<SnapshotName> {
+        fs::read_to_string(self.note(reservation).with_extension(BEGINS)).ok()?.lines().nth(1)?.parse().ok()
+    }
+
+    /// Flushes the restored volumes to disk and then marks them as complete.
+    pub(crate) fn finish_restore(&self, reservation: InstanceId) -> Result<(), Error> {
+        let path = self.reserved(reservation);
+        let flushed = fs::File::open(&path).and_then(|it| Ok(rustix::fs::syncfs(it)?));
+        flushed.map_err(|source| Error::Io { path, source })?;
+        self.has_begun(reservation)
     }
 
     /// It has read all.
     pub(crate) fn has_begun(&self, reservation: InstanceId) -> Result<(), Error> {
         let note = self.note(reservation).with_extension(BEGINS);
-        absent_is_fine(&note, fs::remove_file(&note))
+        match fs::remove_file(&note) {
+            // A marker that reappeared after a power loss would have the volumes restored again, over newer data.
+            Ok(()) => sync_dir(&self.root.join(RESERVATIONS)),
+            failed => absent_is_fine(&note, failed),
+        }
     }
 
     /// Whether it has not, and does not any more: nobody knows what there is.
@@ -92,7 +112,7 @@ impl Dirs {
         let Ok(entries) = fs::read_dir(self.root.join(RESERVATIONS)) else { return Vec::new() };
         let notes =
             entries.filter_map(|it| Some(it.ok()?.path())).filter(|it| it.extension().is_some_and(|it| it == BEGINS));
-        notes.filter_map(|it| fs::read_to_string(it).ok()?.parse().ok()).collect()
+        notes.filter_map(|it| fs::read_to_string(it).ok()?.lines().next()?.parse().ok()).collect()
     }
 }
 
@@ -130,11 +150,13 @@ mod tests {
         let temp = tempfile::tempdir().unwrap();
         let ids = [1, 2].map(|it| InstanceId::derive(ClusterId::default(), it, 0));
         let dirs = Dirs::new(temp.path());
-        dirs.note_beginning(ids[0], ids[1]).unwrap();
+        let snapshot: SnapshotName = "/db@2026-12-24T13:05:00.000Z".parse().unwrap();
+        dirs.note_beginning(ids[0], ids[1], &snapshot).unwrap();
+        assert_eq!(dirs.pending_restore(ids[0]), Some(snapshot));
         dirs.make_volumes(ids[0], &["data"]).unwrap();
         assert!(dirs.is_beginning(ids[0]));
         assert_eq!(Dirs::new(temp.path()).beginnings(), [ids[1]]);
-        dirs.has_begun(ids[0]).unwrap();
+        dirs.finish_restore(ids[0]).unwrap();
         assert!(!dirs.is_beginning(ids[0]) && dirs.beginnings().is_empty() && dirs.has_volumes(ids[0]));
     }
 }

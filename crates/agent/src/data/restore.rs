@@ -1,0 +1,294 @@
+//! Restoring a snapshot into the new volumes of an instance.
+//!
+//! An instance is reported as running only after its restore has succeeded. The control plane relies on that when it
+//! replaces the old volumes.
+
+use super::command::{self, Tail, WAITING_MAX};
+use super::{Data, compress, unpack};
+use crate::dirs::Dirs;
+use crate::docker::{self, Docker, Listener};
+use cluster::agent::{Assignment, Container, Done, FromExec, ToExec, dir_name};
+use cluster::{AppSpec, ClusterId, DATA_LABEL, DataSnapshot, InstanceId, RESTORE_LABEL, SnapshotName, Volume};
+use std::io::{self, Read};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
+
+/// How often a restore reports its progress. Each report extends the instance's launch timeout.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+
+/// A restore that reads nothing for this long stops reporting progress, so that the launch times out. Databases read
+/// nothing while they build indexes.
+const IDLE_MAX: Duration = Duration::from_mins(30);
+
+type Progress = dyn Fn(String) + Send + Sync;
+
+/// A dump that a restore command must read once the container runs.
+#[derive(Debug)]
+struct PendingDump {
+    reservation: InstanceId,
+    snapshot: DataSnapshot,
+    command: String,
+}
+
+impl Data {
+    /// Starts an instance. If its volumes are new and its app names a snapshot, restores that first.
+    pub(crate) async fn start(
+        &self,
+        docker: &Docker,
+        cluster: ClusterId,
+        assignment: &Assignment,
+        listener: Listener,
+        abandoned: CancellationToken,
+    ) -> Done {
+        let instance = assignment.instance;
+        let progress: Arc<Progress> = listener.progress.into();
+        let pending = match self.prepare(docker, assignment, &*progress, &abandoned).await {
+            _ if abandoned.is_cancelled() => return Done::Abandoned,
+            Ok(pending) => pending,
+            Err(reason) => return docker.give_up(instance, reason).await,
+        };
+        self.interrupted().remove(&instance);
+        let shared = Arc::clone(&progress);
+        let listener = Listener { progress: Box::new(move |message| shared(message)), slow: listener.slow };
+        let started = docker.start(cluster, assignment, listener, abandoned.clone()).await;
+        let Some(pending) = pending else { return started };
+        if !matches!(started, Done::Now(Container::Running { .. })) {
+            // The container may have started even if Docker did not confirm it.
+            self.interrupted().insert(instance);
+            return started;
+        }
+        let reason = match abandoned.run_until_cancelled(self.load_dump(docker, instance, &pending, &*progress)).await {
+            Some(Ok(())) => return started,
+            Some(Err(reason)) => reason,
+            None => "the restore was cancelled".to_owned(),
+        };
+        match docker.kill(instance).await {
+            Ok(()) => docker.give_up(instance, failed(&pending.snapshot.id(), &reason)).await,
+            Err(error) => {
+                self.interrupted().insert(instance);
+                Done::Unavailable { message: error.to_string() }
+            }
+        }
+    }
+
+    /// Kills the containers of interrupted restores. Call it before looking at containers, so that none is reported as
+    /// running with part of its data.
+    pub(crate) async fn stop_interrupted(&self, docker: &Docker) -> Result<(), docker::Error> {
+        let instances = self.interrupted().clone();
+        for instance in instances {
+            match docker.kill(instance).await {
+                Ok(()) => {
+                    self.interrupted().remove(&instance);
+                }
+                Err(error @ docker::Error::Away(_)) => return Err(error),
+                Err(error) => {
+                    tracing::warn!(%instance, %error, "cannot stop an instance whose restore was interrupted")
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Unpacks a volume snapshot, or returns the dump to load, if the instance's volumes need either.
+    async fn prepare(
+        &self,
+        docker: &Docker,
+        assignment: &Assignment,
+        progress: &Progress,
+        abandoned: &CancellationToken,
+    ) -> Result<Option<PendingDump>, String> {
+        let Some((spec, reservation)) = assignment.spec.as_ref().zip(assignment.reservation) else { return Ok(None) };
+        let dirs = &self.inner.dirs;
+        let is_incomplete = dirs.is_beginning(reservation);
+        if volume_paths(spec).is_empty() || dirs.has_volumes(reservation) && !is_incomplete {
+            return Ok(None);
+        }
+        // An unfinished restore is repeated even if a redeploy has removed the label.
+        let name = match spec.policy.labels.get(DATA_LABEL) {
+            Some(label) => Some(label.parse().map_err(|it| format!("label {DATA_LABEL}: {it}"))?),
+            None => dirs.pending_restore(reservation),
+        };
+        let Some(name): Option<SnapshotName> = name else {
+            if is_incomplete {
+                // An earlier release left the marker, and the app may have used the volume since.
+                self.on_disk(move |dirs| dirs.has_begun(reservation)).await?;
+            }
+            return Ok(None);
+        };
+        let prepared = async {
+            let snapshot = self.store()?.find(&name).await?;
+            let command = restore_command(&snapshot, spec)?;
+            progress(format!("restoring {}", snapshot.id()));
+            if is_incomplete {
+                self.discard_incomplete(docker, reservation).await?;
+            }
+            let Some(command) = command else {
+                return self.unpack_volumes(reservation, &snapshot, spec, progress, abandoned).await.map(|()| None);
+            };
+            let (instance, id) = (assignment.instance, snapshot.id());
+            self.on_disk(move |dirs| dirs.note_beginning(reservation, instance, &id)).await?;
+            Ok(Some(PendingDump { reservation, snapshot, command }))
+        };
+        prepared.await.map_err(|reason| failed(&name, &reason))
+    }
+
+    /// Removes the volumes of a restore that did not finish, after stopping any container that uses them.
+    async fn discard_incomplete(&self, docker: &Docker, reservation: InstanceId) -> Result<(), String> {
+        let holders = docker.with_reservation(reservation).await.map_err(|it| it.to_string())?;
+        for holder in holders.iter().filter_map(|it| it.parse().ok()) {
+            docker.kill(holder).await.map_err(|it| it.to_string())?;
+        }
+        self.on_disk(move |dirs| dirs.destroy_volumes(reservation)).await
+    }
+
+    async fn unpack_volumes(
+        &self,
+        reservation: InstanceId,
+        snapshot: &DataSnapshot,
+        spec: &AppSpec,
+        progress: &Progress,
+        abandoned: &CancellationToken,
+    ) -> Result<(), String> {
+        let from = Source::new(self.store()?.read(snapshot).await?, abandoned.clone());
+        let (dirs, bytes_read) = (self.inner.dirs.clone(), Arc::clone(&from.bytes_read));
+        let wanted: Vec<String> = volume_paths(spec).into_iter().map(dir_name).collect();
+        let work = self.inner.hands.run(move || {
+            let part = dirs.new_part(reservation).map_err(|it| it.to_string())?;
+            if let Err(error) = unpack::unpack(from, &part) {
+                Dirs::discard_part(&part);
+                return Err(error.to_string());
+            }
+            dirs.take_part(reservation, &part, &wanted).map_err(|it| it.to_string())
+        });
+        with_progress(work, snapshot, &bytes_read, progress).await.map_err(|it| it.to_string())?
+    }
+
+    /// Feeds a dump to the restore command.
+    async fn load_dump(
+        &self,
+        docker: &Docker,
+        instance: InstanceId,
+        dump: &PendingDump,
+        progress: &Progress,
+    ) -> Result<(), String> {
+        let stop = CancellationToken::new();
+        let _stop_when_dropped = stop.clone().drop_guard();
+        let from = Source::new(self.store()?.read(&dump.snapshot).await?, stop.clone());
+        let bytes_read = Arc::clone(&from.bytes_read);
+        let (input, input_receiver) = mpsc::channel(WAITING_MAX);
+        let (output_sender, mut output) = mpsc::channel(WAITING_MAX);
+        let (feeding_stop, running_stop) = (stop.clone(), stop);
+        let feed = self.inner.hands.run(move || {
+            // The checksum is at the end, so the dump is read completely even if the command succeeds before that.
+            let read = compress::read_chunks(from, |chunk| {
+                let _ = input.blocking_send(ToExec::Input(chunk));
+                true
+            });
+            // Dropping `input` kills the command, which must not take part of a dump for all of it.
+            if !feeding_stop.is_cancelled() {
+                read?;
+                let _ = input.blocking_send(ToExec::InputEnds);
+            }
+            Ok::<_, io::Error>(input)
+        });
+        let listen = async move {
+            let mut tail = Tail::default();
+            while let Some(message) = output.recv().await {
+                if let FromExec::Output(_, bytes) = message {
+                    tail.push(&bytes);
+                }
+            }
+            tail
+        };
+        let run = async move {
+            let exit = docker.exec(&command::restore(instance, &dump.command), input_receiver, &output_sender).await;
+            if !matches!(exit, Ok(Some(0))) {
+                running_stop.cancel();
+            }
+            exit
+        };
+        let all = async { tokio::join!(feed, listen, run) };
+        let (fed, tail, exit) = with_progress(all, &dump.snapshot, &bytes_read, progress).await;
+        fed.map_err(|it| it.to_string())?.map_err(|it| it.to_string())?;
+        command::check_exit("restore", exit, &tail)?;
+        let reservation = dump.reservation;
+        self.on_disk(move |dirs| dirs.finish_restore(reservation)).await
+    }
+}
+
+fn failed(name: &SnapshotName, reason: &str) -> String {
+    format!("cannot restore snapshot {name}: {reason}")
+}
+
+fn volume_paths(spec: &AppSpec) -> Vec<&str> {
+    let persistent = spec.run.volumes.iter().filter_map(|it| match it {
+        Volume::Persistent(it) => Some(it.container_path.as_str()),
+        _ => None,
+    });
+    persistent.collect()
+}
+
+/// Checks that an app can use a snapshot. Returns the restore command if the snapshot is a dump.
+fn restore_command(snapshot: &DataSnapshot, spec: &AppSpec) -> Result<Option<String>, String> {
+    if snapshot.volumes.is_empty() {
+        let command = spec.policy.labels.get(RESTORE_LABEL).cloned();
+        return command.map(Some).ok_or_else(|| "it is a dump, and the app has no `data.restore` command".to_owned());
+    }
+    let paths = volume_paths(spec);
+    if snapshot.volumes.iter().any(|it| paths.contains(&it.as_str())) {
+        return Ok(None);
+    }
+    Err(format!("it has volumes at {}, but the app's are at {}", snapshot.volumes.join(", "), paths.join(", ")))
+}
+
+/// Runs `work` and reports how much of the snapshot it has read.
+async fn with_progress<T>(
+    work: impl Future<Output = T>,
+    snapshot: &DataSnapshot,
+    bytes_read: &AtomicU64,
+    progress: &Progress,
+) -> T {
+    let mut work = std::pin::pin!(work);
+    let started = Instant::now();
+    let (mut last_read, mut last_change) = (0, started);
+    loop {
+        if let Ok(result) = tokio::time::timeout(PROGRESS_INTERVAL, &mut work).await {
+            return result;
+        }
+        let read = bytes_read.load(Ordering::Relaxed);
+        if read != last_read {
+            (last_read, last_change) = (read, Instant::now());
+        }
+        if last_change.elapsed() < IDLE_MAX {
+            let (percent, seconds) = (read * 100 / snapshot.kept_bytes.max(1), started.elapsed().as_secs());
+            progress(format!("restoring {}: {percent}% read after {seconds} s", snapshot.id()));
+        }
+    }
+}
+
+/// The data of a snapshot. Counts the bytes read, and fails once the restore is cancelled.
+struct Source {
+    from: Box<dyn Read + Send>,
+    cancelled: CancellationToken,
+    bytes_read: Arc<AtomicU64>,
+}
+
+impl Source {
+    fn new(from: Box<dyn Read + Send>, cancelled: CancellationToken) -> Self {
+        Self { from, cancelled, bytes_read: Arc::default() }
+    }
+}
+
+impl Read for Source {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.cancelled.is_cancelled() {
+            return Err(io::Error::other("the restore was cancelled"));
+        }
+        let n = self.from.read(buffer)?;
+        self.bytes_read.fetch_add(n as u64, Ordering::Relaxed);
+        Ok(n)
+    }
+}

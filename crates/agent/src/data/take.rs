@@ -1,0 +1,155 @@
+//! Taking a snapshot, and removing the older ones that it replaces.
+
+use super::command::{self, DumpOutput, Tail, WAITING_MAX};
+use super::{Data, compress, pack};
+use crate::docker::Docker;
+use cluster::agent::{DataState, FromExec, TakeData, ToExec};
+use cluster::{DataSnapshot, InstanceId, Stream, Timestamp};
+use std::io;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+use tokio::sync::mpsc;
+
+/// The longest time for which a container is paused.
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+
+/// The number of failed attempts that stay in the list.
+const FAILURES_MAX: usize = 20;
+
+/// The size of a snapshot's data, and its compressed size, in bytes.
+type Sizes = (u64, u64);
+
+impl Data {
+    /// Starts a snapshot in the background, so that it continues if the caller disconnects.
+    pub(super) fn begin_to_take(&self, docker: Docker, request: TakeData) -> Result<(), String> {
+        self.store()?;
+        let TakeData { name, at: taken, app, volumes, dump, .. } = &request;
+        let volumes = if dump.is_some() { Vec::new() } else { volumes.clone() };
+        let mut snapshot =
+            DataSnapshot { name: name.clone(), taken: *taken, app: app.clone(), volumes, bytes: 0, kept_bytes: 0 };
+        let key = (*taken, name.clone());
+        let mut attempts = self.attempts();
+        if attempts.values().any(|(it, state)| it.app == *app && *state == DataState::Making) {
+            return Err(format!("another snapshot of {app} is in progress"));
+        }
+        while attempts.len() >= FAILURES_MAX && attempts.first_entry().is_some_and(|it| it.get().1 != DataState::Making)
+        {
+            attempts.pop_first();
+        }
+        attempts.insert(key.clone(), (snapshot.clone(), DataState::Making));
+        drop(attempts);
+        let data = self.clone();
+        tokio::spawn(async move {
+            let started = Instant::now();
+            if let Err(reason) = data.take(&docker, &request, &mut snapshot).await {
+                tracing::warn!(snapshot = %snapshot.id(), app = %snapshot.app, reason, "snapshot failed");
+                data.attempts().insert(key, (snapshot, DataState::Failed(reason)));
+                return;
+            }
+            let (id, seconds) = (snapshot.id(), started.elapsed().as_secs_f64());
+            tracing::info!(snapshot = %id, app = %snapshot.app, bytes = snapshot.bytes, seconds, "snapshot stored");
+            if let Err(reason) = data.evict(&request).await {
+                tracing::warn!(name = %request.name, reason, "cannot remove old snapshots");
+            }
+            data.attempts().remove(&key);
+        });
+        Ok(())
+    }
+
+    async fn take(&self, docker: &Docker, request: &TakeData, snapshot: &mut DataSnapshot) -> Result<(), String> {
+        if let Some(pending) = request.reservation.and_then(|it| self.inner.dirs.pending_restore(it)) {
+            return Err(format!("the volume is incomplete: the restore of {pending} has not finished"));
+        }
+        let id = request.reservation.or(request.instance).ok_or("the app has no volume and no running instance")?;
+        let file = self.on_disk(move |dirs| dirs.packed(id)).await?;
+        let stored = async {
+            (snapshot.bytes, snapshot.kept_bytes) = match (&request.dump, request.instance) {
+                (Some(line), Some(instance)) => self.dump(docker, instance, line, file.clone()).await?,
+                (Some(_), None) => return Err("the dump command needs a running instance".to_owned()),
+                (None, _) => self.archive(docker, request, file.clone()).await?,
+            };
+            self.store()?.keep(snapshot, &file).await
+        };
+        let stored = stored.await;
+        let _ = tokio::fs::remove_file(&file).await;
+        stored
+    }
+
+    async fn evict(&self, request: &TakeData) -> Result<(), String> {
+        let store = self.store()?;
+        let all = store.list(Some(&request.name)).await?;
+        let all: Vec<_> = all.into_iter().map(|(it, state)| (it.taken, state == DataState::Kept)).collect();
+        for taken in expired(&all, request.at, request.keep) {
+            store.remove(&request.name, taken).await?;
+        }
+        Ok(())
+    }
+
+    /// Archives an app's volumes while its container is paused.
+    async fn archive(&self, docker: &Docker, request: &TakeData, file: PathBuf) -> Result<Sizes, String> {
+        let dir = request.reservation.map(|it| self.inner.dirs.reserved(it)).filter(|it| it.is_dir());
+        let dir = dir.ok_or("the app has no persistent volume on this node, and no dump command")?;
+        let paused = match request.instance {
+            Some(instance) => Some(docker.freeze(instance).await.map_err(|it| it.to_string())?),
+            None => None,
+        };
+        let deadline = paused.is_some().then(|| Instant::now() + PAUSE_MAX);
+        let work = self.inner.hands.run(move || {
+            let (compressed, bytes) = pack::pack(&dir, compress::create(&file)?, deadline)?;
+            Ok((bytes, compress::finish(compressed)?))
+        });
+        let result: Result<io::Result<Sizes>, _> = match paused {
+            None => work.await,
+            Some(paused) => {
+                // The work checks the deadline itself, but not while it waits for a thread or for a hung disk.
+                let result = tokio::time::timeout(PAUSE_MAX + Duration::from_secs(1), work).await;
+                paused.end().await;
+                result.unwrap_or_else(|_| Ok(Err(io::ErrorKind::TimedOut.into())))
+            }
+        };
+        result.map_err(|it| it.to_string())?.map_err(|error| match error.kind() {
+            io::ErrorKind::TimedOut if deadline.is_some() => format!(
+                "the volumes cannot be read within the {} s for which a container may be paused; stop the app first, \
+                 or give it a dump command",
+                PAUSE_MAX.as_secs()
+            ),
+            _ => error.to_string(),
+        })
+    }
+
+    /// Writes the output of a dump command to a file.
+    async fn dump(&self, docker: &Docker, instance: InstanceId, line: &str, file: PathBuf) -> Result<Sizes, String> {
+        let (input, input_receiver) = mpsc::channel(1);
+        let (output_sender, mut output) = mpsc::channel(WAITING_MAX);
+        let _ = input.send(ToExec::InputEnds).await;
+        let write = self.inner.hands.run(move || {
+            let (mut dump, mut stderr) = (DumpOutput::new(compress::create(&file)?), Tail::default());
+            while let Some(message) = output.blocking_recv() {
+                match message {
+                    FromExec::Output(Stream::Stderr, bytes) => stderr.push(&bytes),
+                    FromExec::Output(_, bytes) => dump.write(&bytes)?,
+                    _ => {}
+                }
+            }
+            let (compressed, bytes) = dump.finish();
+            Ok::<_, io::Error>((bytes, compress::finish(compressed)?, stderr))
+        });
+        let run = async move { docker.exec(&command::dump(instance, line), input_receiver, &output_sender).await };
+        let (written, exit) = tokio::join!(write, run);
+        let written = written.map_err(|it| it.to_string())?;
+        let (bytes, kept_bytes, stderr) =
+            written.map_err(|it| format!("cannot write the dump to the node's disk: {it}"))?;
+        command::check_exit("dump", exit, &stderr)?;
+        bytes.map(|it| (it, kept_bytes)).map_err(|problem| stderr.append_to(problem))
+    }
+}
+
+/// Returns the snapshots to remove after `new` was stored. `all` has each snapshot's time and whether it is intact.
+///
+/// Only intact snapshots count toward `keep`, and the new one always stays, also if the clock was set back.
+pub(super) fn expired(all: &[(Timestamp, bool)], new: Timestamp, keep: u32) -> Vec<Timestamp> {
+    let mut intact: Vec<Timestamp> = all.iter().filter(|it| it.1).map(|it| it.0).collect();
+    intact.sort_unstable();
+    let Some(oldest_kept) = intact.iter().rev().nth(keep.max(1) as usize - 1) else { return Vec::new() };
+    all.iter().map(|it| it.0).filter(|it| it < oldest_kept && *it != new).collect()
+}

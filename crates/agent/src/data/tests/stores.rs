@@ -1,0 +1,193 @@
+//! The snapshot store in a directory, and in a bucket that misbehaves.
+
+use crate::data::download;
+use crate::data::snapshots::Store;
+use cluster::agent::DataState;
+use cluster::{AppId, Clear, DataSnapshot, PathId, Timestamp};
+use futures::{StreamExt as _, TryStreamExt as _};
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::fs;
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+fn snapshot(taken: u64, size: usize) -> DataSnapshot {
+    let (name, app) = (PathId::parse("/pay/db").unwrap(), AppId::parse("/staging/db").unwrap());
+    let volumes = vec!["data".to_owned()];
+    DataSnapshot { name, taken: Timestamp(taken), app, volumes, bytes: 5, kept_bytes: size as u64 }
+}
+
+fn directory(path: &Path) -> store::Config {
+    store::Config { store: path.display().to_string(), endpoint: None, region: None, key: None }
+}
+
+async fn keep(store: &Store, snapshot: &DataSnapshot, bytes: &[u8]) {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, bytes).unwrap();
+    store.keep(snapshot, file.path()).await.unwrap();
+}
+
+async fn read(store: &Store, snapshot: &DataSnapshot) -> Vec<u8> {
+    let mut from = store.read(snapshot).await.unwrap();
+    let read = tokio::task::spawn_blocking(move || {
+        let mut all = Vec::new();
+        from.read_to_end(&mut all).map(|_| all)
+    });
+    read.await.unwrap().unwrap()
+}
+
+async fn latest(store: &Store) -> Result<DataSnapshot, String> {
+    store.find(&"/pay/db".parse().unwrap()).await
+}
+
+async fn keeps_finds_and_removes(config: &store::Config) {
+    let store = Store::open(config).unwrap();
+    // Large enough for a multipart upload.
+    let bytes: Vec<u8> = (0..12_000_000_u32).map(|it| (it / 7) as u8).collect();
+    let [old, new] = [1_000, 2_000].map(|it| snapshot(it, bytes.len()));
+    for it in [&old, &new] {
+        keep(&store, it, &bytes).await;
+    }
+    assert_eq!(latest(&store).await.as_ref(), Ok(&new));
+    assert_eq!(store.find(&old.id()).await.as_ref(), Ok(&old));
+    assert!(store.find(&"/pay".parse().unwrap()).await.unwrap_err().contains("no such snapshot"));
+    assert!(read(&store, &old).await == bytes);
+    assert_eq!(store.list(None).await.unwrap(), [&old, &new].map(|it| (it.clone(), DataState::Kept)));
+    for it in [&old, &new, &new] {
+        store.remove(&it.name, it.taken).await.unwrap();
+    }
+    assert!(store.list(None).await.unwrap().is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_directory_is_a_store() {
+    let temp = tempfile::tempdir().unwrap();
+    keeps_finds_and_removes(&directory(&temp.path().join("new/snapshots"))).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a bucket: AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, BUCKET"]
+async fn a_bucket_is_a_store() {
+    let var = |name| std::env::var(name).unwrap();
+    let key = Some((var("AWS_ACCESS_KEY_ID"), Clear::new(var("AWS_SECRET_ACCESS_KEY").into_bytes())));
+    let (store, endpoint) = (format!("s3://{}/prod", var("BUCKET")), Some(var("AWS_ENDPOINT_URL")));
+    keeps_finds_and_removes(&store::Config { store, endpoint, region: Some("us-east-1".to_owned()), key }).await;
+}
+
+#[tokio::test]
+async fn a_damaged_newest_snapshot_is_an_error_and_can_be_removed() {
+    let (old, new) = (snapshot(1_000, 4), snapshot(2_000, 4));
+    let json = |it: &DataSnapshot| serde_json::to_string(it).unwrap();
+    let empty_dump = DataSnapshot { volumes: Vec::new(), bytes: 0, ..new.clone() };
+    for (extension, contents, expected) in [
+        ("json", String::new(), "is damaged"),
+        ("json", json(&old), "belongs to"),
+        ("json", json(&empty_dump), "is an empty dump"),
+        ("zst", "da".to_owned(), "has 2 bytes of 4"),
+    ] {
+        let temp = tempfile::tempdir().unwrap();
+        let store = Store::open(&directory(temp.path())).unwrap();
+        for it in [&old, &new] {
+            keep(&store, it, b"data").await;
+        }
+        let dir: PathBuf = fs::read_dir(temp.path()).unwrap().next().unwrap().unwrap().path();
+        fs::write(dir.join("unrelated.json"), "{}").unwrap();
+        fs::write(dir.join(format!("{}.{extension}", new.taken)), contents).unwrap();
+
+        let error = latest(&store).await.unwrap_err();
+        assert!(error.contains(expected), "{error}");
+        let states: Vec<_> = store.list(None).await.unwrap().into_iter().map(|it| it.1).collect();
+        assert_eq!(states, [DataState::Kept, DataState::Broken(error)]);
+        store.remove(&new.name, new.taken).await.unwrap();
+        assert_eq!(latest(&store).await.as_ref(), Ok(&old));
+    }
+}
+
+#[tokio::test]
+async fn a_directory_that_has_disappeared_is_an_error() {
+    let temp = tempfile::tempdir().unwrap();
+    let store = Store::open(&directory(temp.path())).unwrap();
+    drop(temp);
+    assert!(latest(&store).await.unwrap_err().starts_with("cannot list snapshot store"));
+}
+
+/// A read-only S3 service that closes the connection after 1000 bytes of each object.
+struct Bucket {
+    objects: BTreeMap<String, Vec<u8>>,
+    /// Requests whose path contains this text get this status.
+    failure: Option<(&'static str, u16)>,
+}
+
+impl Bucket {
+    /// Serves two snapshots of these bytes.
+    fn open(bytes: &[u8], failure: Option<(&'static str, u16)>) -> Store {
+        let mut objects = BTreeMap::new();
+        for it in [1_000, 2_000].map(|it| snapshot(it, bytes.len())) {
+            objects.insert(format!("pay%252fdb/{}.json", it.taken), serde_json::to_vec(&it).unwrap());
+            objects.insert(format!("pay%252fdb/{}.zst", it.taken), bytes.to_vec());
+        }
+        let (bucket, listener) = (Self { objects, failure }, TcpListener::bind("127.0.0.1:0").unwrap());
+        let endpoint = Some(format!("http://{}", listener.local_addr().unwrap()));
+        std::thread::spawn(move || listener.incoming().for_each(|it| bucket.respond(&it.unwrap())));
+        let key = Some(("id".to_owned(), Clear::new(b"secret".to_vec())));
+        Store::open(&store::Config { store: "s3://bucket".to_owned(), endpoint, region: None, key }).unwrap()
+    }
+
+    fn respond(&self, mut stream: &TcpStream) {
+        let head: Vec<String> =
+            BufReader::new(stream).lines().map(Result::unwrap).take_while(|it| !it.is_empty()).collect();
+        let path = head[0].split(' ').nth(1).unwrap().replace("%3A", ":").replacen("%25", "%", 1);
+        let mut send = |status: u16, headers: &str, length: usize, body: &[u8]| {
+            let head = format!("HTTP/1.1 {status} -\r\nconnection: close\r\ncontent-length: {length}\r\n{headers}\r\n");
+            let _ = stream.write_all(&[head.as_bytes(), body].concat());
+        };
+        if let Some((_, status)) = self.failure.filter(|it| path.contains(it.0)) {
+            return send(status, "", 0, b"");
+        }
+        let Some(object) = path.strip_prefix("/bucket/").and_then(|it| self.objects.get(it)) else {
+            let mut list = "<ListBucketResult>".to_owned();
+            for (key, object) in &self.objects {
+                let (size, time) = (object.len(), "<LastModified>2026-01-01T00:00:00Z</LastModified>");
+                write!(list, "<Contents><Key>{key}</Key><Size>{size}</Size>{time}</Contents>").unwrap();
+            }
+            list += "</ListBucketResult>";
+            return send(200, "", list.len(), list.as_bytes());
+        };
+        let range = head.iter().find_map(|it| it.strip_prefix("range: bytes=")?.split_once('-'));
+        let (start, size) = (range.map_or(0, |it| it.0.parse().unwrap()), object.len());
+        let headers = format!("content-range: bytes {start}-{}/{size}\r\n", size - 1);
+        send(if range.is_some() { 206 } else { 200 }, &headers, size - start, &object[start..size.min(start + 1000)]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_download_continues_for_as_long_as_it_makes_progress() {
+    let mut bytes = vec![0; 30_000];
+    fastrand::Rng::with_seed(1).fill(&mut bytes);
+    let store = Bucket::open(&bytes, None);
+    assert!(read(&store, &latest(&store).await.unwrap()).await == bytes);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_download_without_progress_fails() {
+    use object_store::ObjectStoreExt as _;
+    let objects = Arc::new(object_store::memory::InMemory::new());
+    objects.put(&"short".into(), "data".into()).await.unwrap();
+    for (path, expected) in [("short", "download failed after 4 of 9 bytes"), ("missing", "not found")] {
+        let stream = download::resuming(objects.clone(), path.into(), 9, futures::stream::empty().boxed());
+        let error = stream.try_collect::<Vec<_>>().await.unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_request_never_selects_an_older_snapshot() {
+    for failure in [("02.000Z.json", 403), ("02.000Z.json", 404), ("02.000Z.json", 500), ("list-type", 403)] {
+        let error = latest(&Bucket::open(b"data", Some(failure))).await.unwrap_err();
+        assert!(error.contains("snapshot store s3://bucket") && error.contains(&failure.1.to_string()), "{error}");
+    }
+    let newest = latest(&Bucket::open(b"data", Some(("01.000Z.json", 403)))).await;
+    assert_eq!(newest, Ok(snapshot(2_000, 4)), "an unreadable older snapshot does not matter");
+}
