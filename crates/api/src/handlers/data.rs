@@ -14,7 +14,7 @@ use cluster::{
 };
 use futures::{StreamExt as _, stream};
 use http::StatusCode;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -30,21 +30,41 @@ pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Re
     let name = request.query.first("name").map(str::parse::<SnapshotName>).transpose();
     let name = name.map_err(|err| Error::Argument(format!("parameter 'name' {err}")))?;
     let mut all: BTreeMap<_, (DataSnapshot, DataState, Vec<String>)> = BTreeMap::new();
-    let mut unreachable = Vec::new();
+    let (mut queried, mut unreachable) = (BTreeSet::new(), Vec::new());
     for (node, answers) in everywhere(api, &DataQuery::List).await {
-        match answers {
-            Ok(some) => {
-                for (it, state) in some.into_iter().filter(|it| name.as_ref().is_none_or(|name| it.0.name == name.name))
-                {
-                    let known = all.entry((it.taken, it.name.clone())).or_insert_with(|| (it, state, Vec::new()));
-                    known.2.push(node.to_string());
-                }
+        let snapshots = answers.unwrap_or_else(|reason| {
+            unreachable.push(v3::SilentStore { node: node.to_string(), reason });
+            Vec::new()
+        });
+        for (it, state) in snapshots.into_iter().filter(|it| name.as_ref().is_none_or(|name| it.0.name == name.name)) {
+            let key = (it.taken, it.name.clone());
+            match all.get_mut(&key) {
+                Some(known) if precedence(&known.1) == precedence(&state) => known.2.push(node.to_string()),
+                Some(known) if precedence(&known.1) > precedence(&state) => {}
+                _ => drop(all.insert(key, (it, state, vec![node.to_string()]))),
             }
-            Err(reason) => unreachable.push(v3::SilentStore { node: node.to_string(), reason }),
         }
+        queried.insert(node);
+    }
+    // A disconnected node may have the snapshot in its own store, so "there is none" would be a guess.
+    if all.is_empty() {
+        let state = api.recent().await?;
+        let disconnected = state.nodes().filter(|it| !queried.contains(it.id()));
+        let reason = "its agent is not connected";
+        unreachable.extend(disconnected.map(|it| v3::SilentStore { node: it.id().to_string(), reason: reason.into() }));
     }
     let snapshots = all.into_values().rev().map(|(it, state, nodes)| to_wire::data(&it, state, nodes)).collect();
     ok(&v3::DataList { snapshots, unreachable })
+}
+
+/// Decides which state is shown when nodes disagree. A shared store lists a snapshot before its agent has finished.
+const fn precedence(state: &DataState) -> u8 {
+    match state {
+        DataState::Making => 3,
+        DataState::Kept => 2,
+        DataState::Failed(_) => 1,
+        DataState::Broken(_) => 0,
+    }
 }
 
 /// `POST /v3/data`
@@ -111,21 +131,15 @@ struct Place {
 /// Where the data are that are wanted. An instance without a volume of its own has what the others have.
 fn place(state: &State, app: &Arc<App>, wish: &DataWish) -> Result<Place, Error> {
     let runs = |it: &&Arc<Instance>| it.condition == Condition::Running;
-    let named = match &wish.instance {
-        None => None,
-        Some(it) => {
-            let id = it.parse().ok().or_else(|| to_wire::parse_task_id(it).ok().map(|it| it.1));
-            Some(id.ok_or_else(|| Error::no_task(it))?)
-        }
-    };
+    let named = wish.instance.as_deref().map(|it| find_instance(state, app, it)).transpose()?;
     let is_meant = |id: Option<InstanceId>| named.is_none_or(|it| Some(it) == id);
     let kept = state.reservations().filter(|it| it.app == app.id && !it.doomed && !it.unused);
-    let kept = kept.map(|it| Place {
+    let kept = kept.filter(|it| is_meant(it.holder)).map(|it| Place {
         node: it.node.clone(),
         instance: it.holder.and_then(|it| state.instance(it)).filter(runs).map(|it| it.id),
         reservation: Some(it.id),
     });
-    let mut places: Vec<Place> = kept.filter(|it| is_meant(it.instance)).collect();
+    let mut places: Vec<Place> = kept.collect();
     if places.is_empty() {
         let running = state.instances_of(app).filter(runs).filter(|it| is_meant(Some(it.id)));
         places.extend(running.last().map(|it| Place {
@@ -139,6 +153,17 @@ fn place(state: &State, app: &Arc<App>, wish: &DataWish) -> Result<Place, Error>
         return Err(Error::NoData(format!("several instances have data of their own: name one of {ids}")));
     }
     places.pop().ok_or_else(|| Error::NoData(format!("no instance of {} runs, and none has left any", app.id)))
+}
+
+/// Finds an instance of an app by its task ID, its instance ID, or the end of either, which `task list` prints.
+fn find_instance(state: &State, app: &App, text: &str) -> Result<InstanceId, Error> {
+    let end = to_wire::parse_task_id(text).map_or_else(|_| text.to_owned(), |it| it.1.to_string());
+    let ids = state.instances_of(app).map(|it| it.id);
+    match ids.filter(|it| it.to_string().ends_with(&end)).collect::<Vec<_>>()[..] {
+        [] => Err(Error::no_task(text)),
+        [id] => Ok(id),
+        _ => Err(Error::NoData(format!("'{text}' matches several instances of {}; use a longer ID", app.id))),
+    }
 }
 
 /// Asks all agents that there are.

@@ -15,7 +15,10 @@ fn database(id: &str) -> Value {
 #[tokio::test]
 async fn a_snapshot_is_taken_listed_begun_with_and_removed() {
     let world = World::new();
+    let silent = world.ask("GET /v3/data", Value::Null).await.json();
+    assert_eq!(silent["unreachable"][1], json!({ "node": "n2", "reason": "its agent is not connected" }));
     world.fake.set_logs("n1", Vec::new());
+    world.fake.set_logs("n2", Vec::new());
     world.run(database("/staging/db")).await;
     let made = world.ask("POST /v3/data", json!({ "app": "/staging/db", "name": "/db" })).await;
     assert_eq!(made.status, 202, "{:?}", made.json());
@@ -57,4 +60,23 @@ async fn what_cannot_be_taken_is_refused_with_a_reason() {
     spec["labels"] = json!({ "EKIDEN_DATA": "/db", "EKIDEN_DUMP": "" });
     let told = world.ask("PUT /v2/apps/cache", spec).await.json().to_string();
     assert!(told.contains("no persistent volume") && told.contains("must be a command line"), "{told}");
+}
+
+#[tokio::test]
+async fn an_instance_is_selected_by_any_form_of_its_id() {
+    let world = World::new();
+    let mut two = database("/db");
+    two["instances"] = json!(2);
+    world.run(two).await;
+    world.run(database("/other")).await;
+    let tasks = world.ask("GET /v2/apps/db/tasks", Value::Null).await.json();
+    for task in tasks["tasks"].as_array().unwrap() {
+        let id = task["id"].as_str().unwrap();
+        for typed in [id, id.rsplit_once('.').unwrap().1, id.rsplit_once('-').unwrap().1] {
+            let made = world.ask("POST /v3/data", json!({ "app": "/db", "instance": typed })).await.json();
+            assert_eq!(made["nodes"], json!([task["slaveId"]]), "{typed}: {made}");
+            assert_eq!(world.ask("POST /v3/data", json!({ "app": "/other", "instance": typed })).await.status, 404);
+        }
+    }
+    assert_eq!(world.ask("POST /v3/data", json!({ "app": "/db" })).await.status, 409);
 }

@@ -1,5 +1,7 @@
 //! Snapshots, as an operator takes and looks at them.
 
+mod data;
+
 use crate::fake::{Fake, check};
 use std::path::Path;
 

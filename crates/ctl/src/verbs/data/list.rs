@@ -1,6 +1,6 @@
 //! `ekiden data list`.
 
-use crate::error::Result;
+use crate::error::{Error, Kind, Result};
 use crate::remote::Request;
 use crate::session::Session;
 use crate::table::Cell;
@@ -24,8 +24,8 @@ impl List {
             None => request,
         };
         let (list, value) = session.ask::<DataList>(request).await?;
-        for it in &list.unreachable {
-            session.note(&format!("what node {} has is not known: {}", it.node, it.reason));
+        if list.snapshots.is_empty() {
+            require_complete(&list)?;
         }
         let row = |session: &Session<'_>, it: &DataSnapshot| -> Vec<Cell> {
             let status = it.reason.as_ref().map_or(it.status.clone(), |why| format!("{}: {why}", it.status));
@@ -40,6 +40,18 @@ impl List {
         };
         let rows = (&["SNAPSHOT", "OF", "AGE", "SIZE", "STATUS", "ON"][..], row);
         let nothing = "There are no snapshots. `ekiden data snapshot APP` takes one.";
-        session.list((&list.snapshots, &value["snapshots"]), |_| true, rows, nothing)
+        session.list((&list.snapshots, &value["snapshots"]), |_| true, rows, nothing)?;
+        require_complete(&list)
     }
+}
+
+/// Returns an error if the store of any node could not be listed.
+pub(super) fn require_complete(list: &DataList) -> Result<()> {
+    let Some(first) = list.unreachable.first() else { return Ok(()) };
+    let others = match list.unreachable.len() - 1 {
+        0 => String::new(),
+        n => format!(" and {}", text::count(n, "other node")),
+    };
+    let message = format!("cannot list the snapshots on node {}{others}: {}", first.node, first.reason);
+    Err(Error::new(Kind::Temporary, message).hint("check the node's agent and the `[data]` store in its configuration"))
 }

@@ -5,6 +5,7 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
 use crate::verbs::change;
+use api::v3::DataList;
 use clap::Args;
 
 /// Remove a snapshot. Apps that began with it keep their data.
@@ -20,6 +21,13 @@ impl Rm {
             let err = Error::new(Kind::Usage, format!("`{}` does not say when it was taken", self.snapshot));
             return Err(err.hint("`ekiden data list` prints snapshots with their times"));
         };
+        let (list, _) = session.ask::<DataList>(Request::get("/v3/data").with("name", text::app_id(name))).await?;
+        let time = api::time::parse(taken).map_or_else(|| taken.to_owned(), api::time::print);
+        if !list.snapshots.iter().any(|it| it.taken == time) {
+            super::list::require_complete(&list)?;
+            let err = Error::new(Kind::NotFound, format!("there is no snapshot {}", self.snapshot));
+            return Err(err.hint("`ekiden data list` lists the snapshots"));
+        }
         session.tell_empty(Request::delete(format!("/v3/data{}", text::app_id(name))).with("taken", taken)).await?;
         session.note(&format!("{}  removed", self.snapshot));
         change::done(session, "succeeded")

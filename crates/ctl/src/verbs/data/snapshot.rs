@@ -8,17 +8,20 @@ use api::v3::{DataList, DataRequest, DataSnapshot};
 use clap::Args;
 use std::time::Instant;
 
+/// The number of consecutive polls in which the snapshot's store may be unavailable.
+const FAILED_POLLS_MAX: u32 = 5;
+
 /// Take a snapshot of an app's data, and print its name.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Snapshot {
     /// The app
     #[arg(value_parser = text::id)]
-    app: String,
+    pub(in crate::verbs) app: String,
     /// What it is called; as the app, unless it is said
     #[arg(long, value_name = "NAME", value_parser = text::id)]
     name: Option<String>,
-    /// Which instance's data, where several have data of their own
+    /// Instance to take it from, as `ekiden task list` prints it; required if several have volumes
     #[arg(long, value_name = "TASK", value_parser = text::id)]
     instance: Option<String>,
     /// So many of this name are kept; older ones are removed
@@ -46,18 +49,35 @@ impl Snapshot {
         let begun = Instant::now();
         let body = serde_json::to_string(&body).map_err(|err| Error::new(Kind::Unexpected, err.to_string()))?;
         let (mut it, mut value) = session.ask::<DataSnapshot>(Request::post("/v3/data", body)).await?;
+        let mut failed_polls = 0;
         while it.status == "making" && !self.detach {
             tokio::time::sleep(session.pace().look).await;
             let (list, all) = session.ask::<DataList>(Request::get("/v3/data").with("name", &it.name)).await?;
-            let found = list.snapshots.into_iter().zip(all["snapshots"].as_array().into_iter().flatten());
-            let Some((now, as_told)) = found.into_iter().find(|(now, _)| now.id == it.id) else {
-                let err = Error::new(Kind::Failed, format!("nobody knows of {} any more", it.id));
-                return Err(err.hint("its agent may have been started anew: take another one"));
+            let Some(index) = list.snapshots.iter().position(|now| now.id == it.id) else {
+                let Some(store) = list.unreachable.iter().find(|store| it.nodes.contains(&store.node)) else {
+                    let err = Error::new(Kind::Failed, format!("snapshot {} was interrupted", it.id));
+                    return Err(err.hint("its agent may have restarted; take another snapshot"));
+                };
+                failed_polls += 1;
+                if failed_polls < FAILED_POLLS_MAX {
+                    continue;
+                }
+                let message = format!("cannot confirm snapshot {} on node {}: {}", it.id, store.node, store.reason);
+                return Err(Error::new(Kind::Failed, message).hint("`ekiden data list` shows whether it was stored"));
             };
-            (it, value) = (now, as_told.clone());
+            (it, value, failed_polls) = (list.snapshots[index].clone(), all["snapshots"][index].clone(), 0);
+            let is_beside = |other: &&DataSnapshot| other.status == "kept" && other.nodes == it.nodes;
+            let n_kept = list.snapshots.iter().filter(is_beside).count();
+            if it.status == "kept" && n_kept > self.keep as usize {
+                session.note(&format!(
+                    "warning: {n_kept} snapshots of {} remain, because old ones could not be removed; see the agent's log",
+                    it.name
+                ));
+            }
         }
         if let Some(why) = &it.reason {
-            return Err(Error::new(Kind::Failed, format!("{} came to nothing: {why}", it.id)));
+            let err = Error::new(Kind::Failed, format!("snapshot {} failed: {why}", it.id));
+            return Err(if it.status == "failed" { err.hint("earlier snapshots are unchanged") } else { err });
         }
         if session.is_json() {
             return session.json(&value);
