@@ -6,12 +6,14 @@
 
 mod archive;
 mod cache;
+mod dial;
 mod rules;
 
 use crate::dirs::{Dirs, private};
 use crate::hands::Hands;
 use crate::web::{self, Tls};
 use api::causes::with_causes;
+use api::outbound::Proxies;
 use archive::{Kind, Limits};
 use cache::Cache;
 use cluster::{Fetch, InstanceId};
@@ -25,7 +27,6 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::net::TcpStream;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_util::sync::CancellationToken;
@@ -33,9 +34,6 @@ use url::{Position, Url};
 
 /// No more redirects are followed, and each is checked as the first address was.
 const MAX_REDIRECTS: usize = 5;
-
-/// A server that takes longer to be reached is away.
-const CONNECT_DEADLINE: Duration = Duration::from_secs(10);
 
 /// From one word on the progress of a long download to the next.
 const TELL_EVERY: Duration = Duration::from_secs(10);
@@ -88,6 +86,7 @@ pub(crate) enum Error {
 #[derive(Clone, Debug)]
 pub(crate) struct Fetcher {
     config: Arc<FetchConfig>,
+    proxies: Arc<Proxies>,
     dirs: Dirs,
     /// Host name or address under which others reach the node.
     reached_at: String,
@@ -107,7 +106,8 @@ pub(crate) struct Start<'a> {
 impl Fetcher {
     /// One that keeps to these rules.
     pub(crate) fn new(config: FetchConfig, dirs: Dirs, reached_at: &str, hands: Hands, file_hands: Hands) -> Self {
-        Self { config: Arc::new(config), dirs, reached_at: reached_at.to_owned(), hands, file_hands }
+        let proxies = Arc::new(Proxies::from_env());
+        Self { config: Arc::new(config), proxies, dirs, reached_at: reached_at.to_owned(), hands, file_hands }
     }
 
     /// Fetches everything into the sandboxes, which exist. What is allowed for one instance is for all of it together.
@@ -286,8 +286,10 @@ impl Fetcher {
         let port = url.port_or_known_default().unwrap_or(443);
         let host = url.host_str().unwrap_or_default();
         let bare = host.trim_start_matches('[').trim_end_matches(']');
+        let proxy = dial::proxy_for(&self.proxies, url).map_err(failed)?;
         let found = tokio::net::lookup_host((bare, port)).await;
-        let addresses: Vec<SocketAddr> = found.map_err(|it| failed(format!("{host}: {it}")))?.collect();
+        let note = if proxy.is_some() { " (the node must resolve the name even when it uses a proxy)" } else { "" };
+        let addresses: Vec<SocketAddr> = found.map_err(|it| failed(format!("{host}: {it}{note}")))?.collect();
         // Looked at anew: addresses come and go.
         let own = rules::Own::now(&self.reached_at);
         for address in &addresses {
@@ -301,7 +303,8 @@ impl Fetcher {
             target: &url[Position::BeforePath..Position::AfterQuery],
         };
         let answer = async {
-            let stream = connect(&addresses).await.map_err(|it| format!("cannot connect to {host}:{port}: {it}"))?;
+            let stream = Box::pin(dial::connect(&addresses, proxy, &self.proxies)).await;
+            let stream = stream.map_err(|it| format!("cannot connect to {host}:{port}: {it}"))?;
             // A handshake takes as much room as all the rest of a start.
             Box::pin(web::get(stream, &question)).await.map_err(|it| with_causes(&it))
         };
@@ -312,20 +315,6 @@ impl Fetcher {
         let trusted = self.config.ca_file.as_deref().map(authorities).transpose()?;
         Tls::verifying(trusted.unwrap_or_default()).map_err(|it| with_causes(&it))
     }
-}
-
-/// The first of these addresses that is reached; the time is for all of them together.
-async fn connect(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
-    let mut failed = io::Error::other("its name leads nowhere");
-    let turn = CONNECT_DEADLINE / u32::try_from(addresses.len().max(1)).unwrap_or(u32::MAX);
-    for address in addresses {
-        match tokio::time::timeout(turn, TcpStream::connect(address)).await {
-            Ok(Ok(stream)) => return Ok(stream),
-            Ok(Err(error)) => failed = error,
-            Err(_) => failed = io::Error::new(io::ErrorKind::TimedOut, format!("{address} does not answer")),
-        }
-    }
-    Err(failed)
 }
 
 /// The CAs of a file. It is read again for each download, so that it can be exchanged while the agent runs.

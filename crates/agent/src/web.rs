@@ -13,7 +13,6 @@ use hyper_util::rt::TokioIo;
 use std::io;
 use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::client::WantsClientCert;
@@ -113,7 +112,10 @@ impl Answer {
 }
 
 /// Asks whoever is at the other end of this connection, by `GET`. Has no deadline of its own.
-pub(crate) async fn get(stream: TcpStream, question: &Question<'_>) -> Result<Answer, Error> {
+pub(crate) async fn get<S>(stream: S, question: &Question<'_>) -> Result<Answer, Error>
+where
+    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+{
     match question.tls {
         None => get_on(stream, question).await,
         Some(tls) => {

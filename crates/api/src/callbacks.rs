@@ -4,15 +4,15 @@
 //! slow or broken callback holds up nobody. What waits for it is bounded: a subscriber that falls too far behind
 //! misses what happened meanwhile. Subscriptions are kept by the leader, in memory, and end with its office.
 
+use crate::causes::with_causes;
 use crate::control::{ControlPlane, EventItem, Freshness};
+use crate::outbound::{Client, Proxies};
+use crate::tls::Trust;
 use crate::told::{Frame, Told};
-use axum::body::Body;
 use bytes::Bytes;
 use futures::StreamExt;
 use http::{HeaderValue, Method, Uri, header};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
+use http_body_util::Full;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -59,15 +59,13 @@ pub(crate) struct Source<C> {
 /// Those who are told. A clone is a handle to the same ones.
 #[derive(Clone, Debug)]
 pub(crate) struct Callbacks {
-    client: Client<HttpConnector, Body>,
+    client: Client,
     running: Arc<Mutex<BTreeMap<String, CancellationToken>>>,
 }
 
 impl Callbacks {
     pub(crate) fn new() -> Self {
-        let mut connector = HttpConnector::new();
-        connector.set_connect_timeout(Some(CALL_TIMEOUT));
-        let client = Client::builder(TokioExecutor::new()).pool_max_idle_per_host(1).build(connector);
+        let client = Client::new(Proxies::from_env(), CALL_TIMEOUT, &Trust::System, false).expect("no CA file is read");
         Self { client, running: Arc::default() }
     }
 
@@ -137,7 +135,7 @@ fn check(url: &str, allowed: &[String]) -> Result<Uri, Refused> {
 
 /// One subscriber.
 struct Caller {
-    client: Client<HttpConnector, Body>,
+    client: Client,
     target: Uri,
     is_failing: bool,
 }
@@ -192,7 +190,7 @@ impl Caller {
 
     /// Posts one event. One that cannot be delivered is dropped; the log says when that begins and ends.
     async fn call(&mut self, event: Bytes) {
-        let mut request = http::Request::new(Body::from(event));
+        let mut request = http::Request::new(Full::from(event));
         *request.method_mut() = Method::POST;
         *request.uri_mut() = self.target.clone();
         request.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
@@ -200,7 +198,7 @@ impl Caller {
         let failure = match tokio::time::timeout(CALL_TIMEOUT, self.client.request(request)).await {
             Ok(Ok(answer)) if answer.status().is_success() => None,
             Ok(Ok(answer)) => Some(format!("it answered {}", answer.status())),
-            Ok(Err(error)) => Some(format!("{error}")),
+            Ok(Err(error)) => Some(with_causes(&error)),
             Err(_) => Some(format!("it did not answer in {} s", CALL_TIMEOUT.as_secs())),
         };
         match failure {

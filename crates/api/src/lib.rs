@@ -15,6 +15,7 @@
 //! | [`user`], `access`, `scoped` | who a request is from, what he may do, what there is for him |
 //! | [`limits`] | how much of everything a request may bring |
 //! | [`server`], `proxy` | how requests arrive, and how a stand-by passes them on |
+//! | [`outbound`] | how outbound HTTP requests use a proxy |
 //! | `audit`, `archive` | what is written down for months |
 //! | [`snapshot`], [`backups`] | all that is known in one file, and who writes it when |
 //! | `line` | who waits for what others hold |
@@ -56,6 +57,7 @@ mod logs;
 mod marks;
 mod openapi;
 pub mod origin;
+pub mod outbound;
 pub mod panics;
 mod printed;
 mod problem;

@@ -3,17 +3,17 @@
 //! The leader posts an annotation for each deployment that has ended, over the time that it took, with the tags that the
 //! dashboards of `deploy/grafana` look for.
 
+use crate::causes::with_causes;
 use crate::context::{Api, Grafana};
 use crate::control::{ControlPlane, EventItem, Freshness};
-use crate::tls::{self, Trust};
+use crate::outbound::{Client, Proxies};
+use crate::tls::Trust;
 use crate::{to_wire, v3};
-use axum::body::Body;
+use bytes::Bytes;
 use cluster::{Deployment, Event};
 use futures::StreamExt;
 use http::{HeaderValue, Method, Uri, header};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
+use http_body_util::Full;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -29,15 +29,11 @@ impl<C: ControlPlane> Api<C> {
     /// Marks deployments in Grafana, if there is one, until the API ends.
     pub async fn keep_marks(self) {
         let Some(grafana) = self.config.grafana.clone() else { return };
-        let mut connector = HttpConnector::new();
-        connector.set_connect_timeout(Some(TAKEN_WITHIN));
-        connector.enforce_http(false);
         let trust = grafana.ca.clone().map_or(Trust::System, Trust::File);
-        let connector = match tls::connector(connector, &trust, grafana.url.starts_with("https:")) {
-            Ok(connector) => connector,
+        let client = match Client::new(Proxies::from_env(), TAKEN_WITHIN, &trust, grafana.url.starts_with("https:")) {
+            Ok(client) => client,
             Err(why) => return tracing::error!(why, "deployments are not marked in Grafana"),
         };
-        let client = Client::builder(TokioExecutor::new()).build(connector);
         let mut is_failing = false;
         loop {
             let mut items = self.control.events(None);
@@ -60,7 +56,7 @@ impl<C: ControlPlane> Api<C> {
                         Some(sent) => match sent.await {
                             Ok(Ok(answer)) if answer.status().is_success() => None,
                             Ok(Ok(answer)) => Some(format!("it answers {}", answer.status())),
-                            Ok(Err(error)) => Some(error.to_string()),
+                            Ok(Err(error)) => Some(with_causes(&error)),
                             Err(_) => Some(format!("no answer within {} s", TAKEN_WITHIN.as_secs())),
                         },
                     };
@@ -94,8 +90,8 @@ fn text(it: &v3::Deployment) -> String {
 }
 
 /// As Grafana's API has it: `POST /api/annotations`.
-fn request(grafana: &Grafana, mark: &Value) -> Option<http::Request<Body>> {
-    let mut request = http::Request::new(Body::from(mark.to_string()));
+fn request(grafana: &Grafana, mark: &Value) -> Option<http::Request<Full<Bytes>>> {
+    let mut request = http::Request::new(Full::from(mark.to_string()));
     *request.method_mut() = Method::POST;
     *request.uri_mut() = format!("{}/api/annotations", grafana.url.trim_end_matches('/')).parse::<Uri>().ok()?;
     request.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));

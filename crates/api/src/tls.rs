@@ -113,6 +113,12 @@ pub fn connector(
     trust: &Trust,
     is_secure: bool,
 ) -> Result<HttpsConnector<HttpConnector>, String> {
+    let config = client_config(trust, is_secure)?;
+    Ok(HttpsConnectorBuilder::new().with_tls_config(config).https_or_http().enable_http1().wrap_connector(plain))
+}
+
+/// Builds the TLS settings of a client. The system's CAs are loaded only if `is_secure` is set.
+pub(crate) fn client_config(trust: &Trust, is_secure: bool) -> Result<ClientConfig, String> {
     let (mut roots, mut authority) = (RootCertStore::empty(), None);
     match trust {
         // To read them takes longer than most questions.
@@ -129,7 +135,7 @@ pub fn connector(
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(servers))
         .with_no_client_auth();
-    Ok(HttpsConnectorBuilder::new().with_tls_config(config).https_or_http().enable_http1().wrap_connector(plain))
+    Ok(config)
 }
 
 fn provider() -> Arc<CryptoProvider> {

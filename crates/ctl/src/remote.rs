@@ -7,7 +7,8 @@ pub(crate) use socket::Socket;
 use crate::error::{Error, Kind, Result};
 use crate::text;
 use api::codes::Code;
-use api::tls::{self, Fault, Fingerprint, Trust};
+use api::outbound::{Client, Proxies, ProxyError};
+use api::tls::{Fault, Fingerprint, Trust};
 use api::v2::{Details, ErrorBody, ErrorDetail};
 use api::v3::Problem;
 use bytes::Bytes;
@@ -15,10 +16,6 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::header::HeaderValue;
 use hyper::{Method, StatusCode, Uri, header};
-use hyper_rustls::HttpsConnector;
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
@@ -132,7 +129,7 @@ pub(crate) struct Remote {
     servers: Vec<String>,
     /// The one that answered last: it is asked first.
     last: Cell<usize>,
-    client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
+    client: Client,
     /// Who asks, as the header has it.
     user: Option<HeaderValue>,
     /// By what it is known, where it has a token.
@@ -175,13 +172,9 @@ impl Remote {
         if servers.is_empty() {
             return Err(Error::new(Kind::Usage, "no server is named").hint("write --url https://host:port"));
         }
-        let mut connector = HttpConnector::new();
-        connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
-        connector.enforce_http(false);
         let is_secure = servers.iter().any(|it| it.starts_with("https:"));
-        let connector = tls::connector(connector, trust, is_secure)
+        let client = Client::new(Proxies::from_env(), CONNECT_TIMEOUT, trust, is_secure)
             .map_err(|why| Error::new(Kind::Usage, why).hint("a file with certificates is expected, in PEM"))?;
-        let client = Client::builder(TokioExecutor::new()).build(connector);
         // A name has no character that a header refuses.
         let user = user.and_then(|it| HeaderValue::from_str(&text::percent(it)).ok());
         let token = login.map(HeaderValue::from_str).transpose();
@@ -394,6 +387,10 @@ impl Remote {
         let why = root_cause(err);
         if let Some(fault) = Fault::of(err) {
             return Attempt::Silent(distrust(&fault));
+        }
+        if std::error::Error::source(err).is_some_and(<dyn std::error::Error>::is::<ProxyError>) {
+            let hint = "check the proxy variable, or add the server to NO_PROXY to connect directly";
+            return Attempt::Silent(Error::new(Kind::Unreachable, why).hint(hint));
         }
         if err.is_connect() {
             let err = Error::new(Kind::Unreachable, format!("no server answers: {why}"));

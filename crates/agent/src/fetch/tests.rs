@@ -1,6 +1,7 @@
 //! Whole fetches from servers made up here, and archives that want out.
 
 use super::*;
+use api::outbound::testing::{MockProxy, proxies};
 use cluster::ClusterId;
 use std::io::Seek;
 use std::os::unix::fs::{PermissionsExt, symlink};
@@ -106,6 +107,11 @@ impl Desk {
         Self { fetcher: Fetcher::new(config, dirs, "127.0.0.1", hands.0, hands.1), sandbox, dir }
     }
 
+    fn with_proxies(mut self, proxies: Proxies) -> Self {
+        self.fetcher.proxies = Arc::new(proxies);
+        self
+    }
+
     async fn fetch(&self, fetches: &[Fetch]) -> Result<Vec<String>, String> {
         let told = std::sync::Mutex::new(Vec::new());
         let instance = InstanceId::derive(ClusterId(7), 1, 1);
@@ -170,6 +176,49 @@ async fn https_is_verified_and_a_ca_of_one_s_own_is_trusted_where_it_is_named() 
     let gone = FetchConfig { ca_file: Some("/nonexistent/ca.pem".into()), ..trusting };
     let refused = Desk::new(gone).fetch(&[uri("/data")]).await.unwrap_err();
     assert!(refused.contains("/nonexistent/ca.pem: No such file"), "{refused}");
+}
+
+#[tokio::test]
+async fn tunnels_to_the_checked_address_and_verifies_the_name() {
+    let proxy = MockProxy::start().await;
+    let secure = tls_server(vec![("/data", ok("data"))]).await;
+    let (plain, _) = server(vec![("/data", redirect_to(&format!("https://{secure}/data")))]).await;
+    let desk = Desk::new(FetchConfig { ca_file: Some(CA.into()), ..config(Reach::Any) });
+    let desk = desk.with_proxies(proxies(&[("ALL_PROXY", &proxy.url())]).including_loopback());
+    desk.fetch(&[fetch(&format!("http://{plain}/data"))]).await.unwrap();
+    assert_eq!(desk.text("data"), "data");
+    let requests = proxy.requests();
+    assert_eq!((requests.len(), &requests[0]), (2, &format!("CONNECT {plain}")));
+    let target = requests[1].strip_prefix("CONNECT ").unwrap();
+    assert!(target.parse::<SocketAddr>().is_ok(), "the proxy must not resolve the name: {target}");
+}
+
+#[tokio::test]
+async fn applies_the_address_rules_before_using_a_proxy() {
+    let proxy = MockProxy::start().await;
+    let (address, requests) = server(vec![("/data", ok("data"))]).await;
+    let named = address.replace("127.0.0.1", "localhost");
+    for host in [address, named] {
+        for uris in [vec![], vec![format!("http://{host}/")]] {
+            let desk = Desk::new(FetchConfig { uris, ..config(Reach::Public) });
+            let desk = desk.with_proxies(proxies(&[("ALL_PROXY", &proxy.url())]).including_loopback());
+            let error = desk.fetch(&[fetch(&format!("http://{host}/data"))]).await.unwrap_err();
+            assert!(error.contains("which this node may not fetch from"), "{error}");
+        }
+    }
+    assert_eq!((proxy.requests().len(), *requests.borrow()), (0, 0));
+}
+
+#[tokio::test]
+async fn bypasses_the_proxy_for_loopback_and_no_proxy() {
+    let proxy = MockProxy::start().await;
+    let (address, _) = server(vec![("/data", ok("data"))]).await;
+    let (url, uri) = (proxy.url(), format!("http://{}/data", address.replace("127.0.0.1", "localhost")));
+    let except = |hosts: &str| proxies(&[("http_proxy", &url), ("no_proxy", hosts)]);
+    for it in [except(""), except("localhost").including_loopback(), except("127.0.0.0/8,::1").including_loopback()] {
+        Desk::new(config(Reach::Any)).with_proxies(it).fetch(&[fetch(&uri)]).await.unwrap();
+    }
+    assert_eq!(proxy.requests().len(), 0);
 }
 
 #[tokio::test]

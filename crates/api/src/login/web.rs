@@ -1,14 +1,10 @@
 //! The way to the identity provider: one request after another, none for long, and no redirection is followed.
 
 use super::Login;
-use crate::tls::{self, Fault, Trust};
+use crate::outbound::{Client, Proxies};
+use crate::tls::{Fault, Trust};
 use futures::future::BoxFuture;
 use http_body_util::{BodyExt, Full, Limited};
-use hyper::body::Bytes;
-use hyper_rustls::HttpsConnector;
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
 use openidconnect::{AsyncHttpClient, HttpRequest, HttpResponse};
 use std::error::Error;
 use std::time::Duration;
@@ -19,7 +15,7 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(5);
 const ANSWER_BYTES_MAX: usize = 1024 * 1024;
 
 /// Asks the provider.
-pub(super) struct Web(Client<HttpsConnector<HttpConnector>, Full<Bytes>>);
+pub(super) struct Web(Client);
 
 /// Why there is no answer, for people.
 #[derive(Debug, thiserror::Error)]
@@ -29,15 +25,12 @@ pub(super) struct Silence(pub(super) String);
 impl Web {
     /// It lives as long as one login, so that a CA that was renewed is read anew.
     pub(super) fn new(login: &Login) -> Result<Self, Silence> {
-        let mut connector = HttpConnector::new();
-        connector.set_connect_timeout(Some(ANSWERED_WITHIN));
-        connector.enforce_http(false);
         let trust = login.ca.clone().map_or(Trust::System, Trust::File);
-        let connector = tls::connector(connector, &trust, login.issuer.starts_with("https:")).map_err(Silence)?;
-        Ok(Self(Client::builder(TokioExecutor::new()).build(connector)))
+        let uses_tls = login.issuer.starts_with("https:");
+        Client::new(Proxies::from_env(), ANSWERED_WITHIN, &trust, uses_tls).map(Self).map_err(Silence)
     }
 
-    async fn ask(&self, request: HttpRequest) -> Result<HttpResponse, Silence> {
+    pub(super) async fn ask(&self, request: HttpRequest) -> Result<HttpResponse, Silence> {
         let exchange = async {
             let answer = self.0.request(request.map(Full::from)).await.map_err(|it| Silence(why(&it)))?;
             let (head, body) = answer.into_parts();
