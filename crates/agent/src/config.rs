@@ -5,7 +5,7 @@ mod resources;
 
 use crate::fetch::{self, FetchConfig, Reach};
 use cluster::{BY_GRANT, Grants, NodeId, PortRange, Resources};
-use consul_agent::Config as ConsulConfig;
+use consul_agent::{ClientCertificate, Config as ConsulConfig};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs, UdpSocket};
@@ -134,6 +134,10 @@ pub struct ConsulArgs {
     pub token_file: Option<PathBuf>,
     /// A file with the certificates (PEM) of the CAs to trust, for `https`.
     pub ca_file: Option<PathBuf>,
+    /// The client certificate (PEM), for a Consul agent that verifies incoming connections.
+    pub cert_file: Option<PathBuf>,
+    /// The private key (PEM) of `cert_file`.
+    pub key_file: Option<PathBuf>,
     /// From the moment at which Consul has let go of an instance to its stop signal, milliseconds; 250.
     pub drain_ms: Option<u64>,
 }
@@ -373,7 +377,17 @@ impl ConsulArgs {
                 Some(text.trim().to_owned())
             }
         };
-        Ok(Some(ConsulConfig { address, token: token.filter(|it| !it.is_empty()), ca_file: self.ca_file }))
+        let client_certificate = match (self.cert_file, self.key_file) {
+            (None, None) => None,
+            (Some(_), None) => return Err(bad("consul.key_file", "is required when cert_file is set")),
+            (None, Some(_)) => return Err(bad("consul.cert_file", "is required when key_file is set")),
+            (Some(_), Some(_)) if !address.starts_with("https://") => {
+                return Err(bad("consul.address", "must start with https:// when cert_file is set"));
+            }
+            (Some(cert_file), Some(key_file)) => Some(ClientCertificate { cert_file, key_file }),
+        };
+        let token = token.filter(|it| !it.is_empty());
+        Ok(Some(ConsulConfig { address, token, ca_file: self.ca_file, client_certificate }))
     }
 }
 
@@ -444,6 +458,7 @@ mod tests {
         assert!(all.data.access_key_id.is_some() && all.data.secret_access_key_file.is_some());
         assert!(all.evidence.keep_h.is_some() && all.evidence.app_mib.is_some());
         assert!(all.consul.token_file.is_some() && all.consul.ca_file.is_some() && all.consul.drain_ms.is_some());
+        assert!(all.consul.cert_file.is_some() && all.consul.key_file.is_some());
     }
 
     #[test]
@@ -493,6 +508,9 @@ mod tests {
             ("servers = ['a:1']\n[docker]\nhost = 'ssh://x'", "docker.host"),
             ("servers = ['a:1']\n[consul]\naddress = 'localhost:8500'", "consul.address"),
             ("servers = ['a:1']\n[consul]\naddress = 'http://x'\ntoken_file = '/nonexistent'", "consul.token_file"),
+            ("servers = ['a:1']\n[consul]\naddress = 'https://x'\ncert_file = '/c'", "consul.key_file"),
+            ("servers = ['a:1']\n[consul]\naddress = 'https://x'\nkey_file = '/k'", "consul.cert_file"),
+            ("servers = ['a:1']\n[consul]\naddress = 'http://x'\ncert_file = '/c'\nkey_file = '/k'", "consul.address"),
         ] {
             let ConfigError::Bad { key: found, .. } = args(text).check().unwrap_err();
             assert_eq!(found, key, "{text}");

@@ -4,8 +4,14 @@
 //! a token as all others, for some hours: whatever holds for tokens holds for it.
 //!
 //! - `provider`: what the provider is asked, and what of its answers is believed.
+//! - `client_auth`: how the server authenticates itself in the device flow.
+//! - `claims`: checks of the audience and the domain in an ID token.
+//! - `graph`: the groups that Entra ID leaves out of an ID token.
 //! - `web`: the way to it.
 
+mod claims;
+mod client_auth;
+mod graph;
 mod provider;
 mod web;
 
@@ -32,6 +38,8 @@ pub struct Login {
     pub client_id: String,
     /// … and by what; absent where it wants nothing.
     pub client_secret: Option<String>,
+    /// The client for `ekiden login`. If absent, the device flow uses `client_id` and `client_secret`.
+    pub device_client: Option<DeviceClient>,
     /// By which CA it is known; those that the system trusts if absent.
     pub ca: Option<PathBuf>,
     /// What it is asked for, beside who somebody is.
@@ -46,12 +54,23 @@ pub struct Login {
     pub groups: Vec<Grant>,
 }
 
+/// A separate OAuth client for the device flow.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeviceClient {
+    /// Its client ID.
+    pub id: String,
+    /// Its secret. A public client has none.
+    pub secret: Option<String>,
+}
+
 /// What a group may do.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Grant {
     group: String,
     role: Role,
     scope: PathId,
+    /// Lowercase domains. If not empty, the grant applies only to users of these domains.
+    domains: Vec<String>,
 }
 
 impl Grant {
@@ -67,7 +86,30 @@ impl Grant {
         let names = Role::ALL.map(Role::name).join(", ");
         let role = Role::parse(role).ok_or_else(|| format!("`{role}` is no role: there are {names}"))?;
         let scope = PathId::parse(scope).map_err(|why| format!("`{scope}` is no scope: {why}"))?;
-        Ok(Self { group: group.to_owned(), role, scope })
+        Ok(Self { group: group.to_owned(), role, scope, domains: Vec::new() })
+    }
+
+    /// Limits the grant to users of these domains.
+    ///
+    /// # Errors
+    /// The list is empty, or an entry is not a domain name.
+    pub fn limit_to_domains(self, domains: &[String]) -> Result<Self, String> {
+        if domains.is_empty() {
+            return Err("`domains` is empty; list at least one domain, or remove the key".to_owned());
+        }
+        let is_label = |it: &str| !it.is_empty() && it.chars().all(|it| it.is_alphanumeric() || it == '-');
+        if let Some(invalid) = domains.iter().find(|it| !it.split('.').all(is_label)) {
+            return Err(format!("`{invalid}` is not a domain; write it like example.com, without `@` or `*`"));
+        }
+        Ok(Self { domains: domains.iter().map(|it| it.to_lowercase()).collect(), ..self })
+    }
+
+    fn includes_group_of(&self, person: &Person) -> bool {
+        self.group == EVERYBODY || person.groups.contains(&self.group)
+    }
+
+    fn includes_domain_of(&self, person: &Person) -> bool {
+        self.domains.is_empty() || person.domain.as_ref().is_some_and(|it| self.domains.contains(it))
     }
 }
 
@@ -76,6 +118,8 @@ impl Grant {
 pub(crate) struct Person {
     pub(crate) name: String,
     groups: Vec<String>,
+    /// The verified domain, in lower case.
+    domain: Option<String>,
 }
 
 /// Why somebody is not logged in.
@@ -94,12 +138,12 @@ pub enum Fault {
     #[error("{0}")]
     Unfinished(String),
     /// Nothing is for the groups that somebody is in.
-    #[error("'{name}' may do nothing here: {}", groups_seen(groups))]
+    #[error("'{name}' may do nothing here: {reason}")]
     NoRole {
         /// Who.
         name: String,
-        /// His groups, as the provider names them.
-        groups: Vec<String>,
+        /// The groups or the domain that no grant matches.
+        reason: String,
     },
 }
 
@@ -116,7 +160,30 @@ fn groups_seen(groups: &[String]) -> String {
 impl Login {
     /// Whether all that is needed of somebody is among these claims.
     fn is_enough(&self, claims: &Map<String, Value>) -> bool {
+        let needs_domain = self.groups.iter().any(|it| !it.domains.is_empty());
         [&self.name_claim, &self.groups_claim].iter().all(|it| claim(claims, it).is_some())
+            && (!needs_domain || claims::domain(&self.issuer, claims).is_some())
+    }
+
+    /// Whether the role depends on groups that the provider left out of these claims.
+    fn needs_group_lookup(&self, claims: &Map<String, Value>) -> bool {
+        self.groups.iter().any(|it| it.group != EVERYBODY) && graph::has_overage(claims, &self.groups_claim)
+    }
+
+    /// Whether every Google account in the world gets a role.
+    fn admits_any_google_account(&self) -> bool {
+        self.issuer == claims::GOOGLE && self.groups.iter().any(|it| it.group == EVERYBODY && it.domains.is_empty())
+    }
+
+    /// Explains why no grant applies to a user.
+    fn denial_reason(&self, person: &Person) -> String {
+        match &person.domain {
+            _ if !self.groups.iter().any(|it| it.includes_group_of(person)) => groups_seen(&person.groups),
+            Some(domain) => format!("no role is granted to users of the domain '{}'", domain.escape_debug()),
+            None => {
+                format!("access is limited to certain domains, and {} did not verify this user's domain", self.name)
+            }
+        }
     }
 
     /// Reads who it is of what the provider says.
@@ -129,7 +196,7 @@ impl Login {
                 "{provider} does not say the claim '{name_claim}' of you, which is to be your name, but {there}"
             ))
         })?;
-        if name_claim == "email" && claims.get("email_verified") == Some(&Value::Bool(false)) {
+        if name_claim == "email" && claims::flag(claims, "email_verified") == Some(false) {
             return Err(Fault::Unfinished(format!(
                 "{provider} does not know whether {name} is yours: have it verified there"
             )));
@@ -145,7 +212,7 @@ impl Login {
             Some(Value::String(group)) => vec![group.clone()],
             _ => Vec::new(),
         };
-        Ok(Person { name: name.to_owned(), groups })
+        Ok(Person { name: name.to_owned(), groups, domain: claims::domain(&self.issuer, claims) })
     }
 
     /// What the token is to be of somebody who has logged in.
@@ -153,9 +220,9 @@ impl Login {
     /// # Errors
     /// Nothing is for him.
     pub(crate) fn terms(&self, person: &Person, sum: Sum) -> Result<TokenTerms, Fault> {
-        let Person { name, groups } = person;
-        let grant = self.groups.iter().find(|it| it.group == EVERYBODY || groups.contains(&it.group));
-        let grant = grant.ok_or_else(|| Fault::NoRole { name: name.clone(), groups: groups.clone() })?;
+        let name = &person.name;
+        let grant = self.groups.iter().find(|it| it.includes_group_of(person) && it.includes_domain_of(person));
+        let grant = grant.ok_or_else(|| Fault::NoRole { name: name.clone(), reason: self.denial_reason(person) })?;
         Ok(TokenTerms {
             name: name.clone(),
             sum,
@@ -186,6 +253,7 @@ mod tests {
             issuer: "https://id.example".to_owned(),
             client_id: "ekiden".to_owned(),
             client_secret: None,
+            device_client: None,
             ca: None,
             scopes: Vec::new(),
             name_claim: "email".to_owned(),
@@ -218,6 +286,44 @@ mod tests {
         open.groups.push(Grant::parse("*", "viewer", "/").unwrap());
         let role = may(&open, &json!({ "email": "ben@pay.example" })).map(|it| it.1);
         assert_eq!(role, Ok(Role::Viewer));
+    }
+
+    fn limited_to(domain: &str) -> Login {
+        let grant = Grant::parse("*", "viewer", "/").unwrap().limit_to_domains(&[domain.to_owned()]).unwrap();
+        Login { groups: vec![grant], ..login() }
+    }
+
+    #[test]
+    fn a_domain_limit_requires_a_verified_email_address_of_that_domain() {
+        let login = limited_to("Pay.example");
+        for (email, claim, verified, is_admitted) in [
+            ("anna@PAY.example", "email_verified", json!(true), true),
+            ("anna@pay.example", "email_verified", json!("true"), true),
+            ("anna@pay.example", "xms_edov", json!(true), true),
+            ("anna@pay.example", "email_verified", json!("false"), false),
+            ("anna@pay.example", "email_verified", Value::Null, false),
+            ("anna@notpay.example", "email_verified", json!(true), false),
+            ("anna@sub.pay.example", "email_verified", json!(true), false),
+            ("pay.example@other.example", "email_verified", json!(true), false),
+            ("pay.example", "email_verified", json!(true), false),
+        ] {
+            let result = may(&login, &json!({ "email": email, claim: verified }));
+            assert_eq!(result.is_ok(), is_admitted, "{email} {claim} {verified}: {result:?}");
+        }
+        let error = may(&login, &json!({ "email": "a@b.example", "email_verified": true })).unwrap_err();
+        assert!(error.ends_with("no role is granted to users of the domain 'b.example'"), "{error}");
+    }
+
+    #[test]
+    fn a_domain_limit_uses_the_hosted_domain_of_a_google_account() {
+        let mut login = Login { issuer: claims::GOOGLE.to_owned(), ..limited_to("pay.example") };
+        let with = |hd: Value| may(&login, &json!({ "email": "anna@pay.example", "email_verified": true, "hd": hd }));
+        assert!(with(json!("pay.example")).is_ok());
+        assert!(with(json!("other.example")).is_err());
+        assert!(with(Value::Null).unwrap_err().contains("did not verify"), "a personal account with a work address");
+        assert!(!login.admits_any_google_account());
+        login.groups.push(Grant::parse("*", "viewer", "/").unwrap());
+        assert!(login.admits_any_google_account());
     }
 
     #[test]

@@ -2,11 +2,16 @@
 //! brings along: deadlines, a client of our own making, the HTTP stack of yesterday, and the list, which it cannot decode
 //! once a service has an address.
 
+mod tls;
+
+pub use tls::ClientCertificate;
+
 use consulrs::api::catalog::requests::DeregisterEntityRequest;
 use consulrs::api::service::requests::RegisterServiceRequest;
 use consulrs::client::{Client as _, ConsulClient, ConsulClientSettings};
 use rustify::endpoint::Endpoint;
 use rustify::enums::{RequestMethod, RequestType, ResponseType};
+use rustls::pki_types::CertificateDer;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::PathBuf;
@@ -17,14 +22,16 @@ use tokio::time::timeout;
 const DEADLINE: Duration = Duration::from_secs(3);
 
 /// How the node's Consul agent is reached.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct Config {
     /// `http://host:port` or `https://host:port`.
     pub address: String,
     /// The ACL token.
     pub token: Option<String>,
-    /// A file with the certificates (PEM) of the CAs to trust.
+    /// A file with the certificates (PEM) of the CAs to trust, instead of the system's.
     pub ca_file: Option<PathBuf>,
+    /// The certificate for mutual TLS.
+    pub client_certificate: Option<ClientCertificate>,
 }
 
 impl std::fmt::Debug for Config {
@@ -52,9 +59,9 @@ pub struct Service {
 /// Why the Consul agent cannot be asked, or did not do it.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The file with the CA cannot be used.
-    #[error("{}", path.display())]
-    Authority {
+    /// A CA, certificate or key file cannot be used.
+    #[error("cannot use {}", path.display())]
+    TlsFile {
         /// Which file.
         path: PathBuf,
         /// Why.
@@ -83,20 +90,23 @@ impl Client {
     /// The Consul agent at an address, whether it is there or not.
     ///
     /// # Errors
-    /// The CA's file cannot be used.
+    /// A CA, certificate or key file cannot be used.
     pub fn new(config: &Config) -> Result<Self, Error> {
-        let mut http = reqwest::Client::builder()
+        Self::with_system_cas(config, tls::system_cas)
+    }
+
+    fn with_system_cas(
+        config: &Config,
+        system_cas: impl FnOnce() -> Vec<CertificateDer<'static>>,
+    ) -> Result<Self, Error> {
+        let http = reqwest::Client::builder()
             .use_rustls_tls()
             // A proxy for the outside has no business between two processes of one machine.
             .no_proxy()
             .connect_timeout(DEADLINE)
             .timeout(DEADLINE)
             .redirect(reqwest::redirect::Policy::none());
-        if let Some(path) = &config.ca_file {
-            let pem = std::fs::read(path).map_err(|it| unusable(path, it))?;
-            http = http.add_root_certificate(reqwest::Certificate::from_pem(&pem).map_err(|it| unusable(path, it))?);
-        }
-        let http = http.build().map_err(|it| Error::Client(it.into()))?;
+        let http = tls::configure(http, config, system_cas)?.build().map_err(|it| Error::Client(it.into()))?;
         let settings = ConsulClientSettings {
             address: config.address.clone(),
             ca_certs: Vec::new(),
@@ -215,10 +225,6 @@ impl Client {
 fn in_path(name: &str) -> Result<&str, Error> {
     let is_plain = !name.is_empty() && name.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_.".contains(&it));
     if is_plain && !name.starts_with('.') { Ok(name) } else { Err(Error::Id(name.to_owned())) }
-}
-
-fn unusable(path: &std::path::Path, source: impl std::error::Error + Send + Sync + 'static) -> Error {
-    Error::Authority { path: path.to_owned(), source: source.into() }
 }
 
 async fn within_deadline<T, E>(answer: impl Future<Output = Result<T, E>>) -> Result<T, Error>
@@ -403,7 +409,7 @@ mod tests {
 
     #[test]
     fn a_token_is_not_printed() {
-        let config = Config { address: "http://a:8500".into(), token: Some("s3cret".into()), ca_file: None };
+        let config = Config { address: "http://a:8500".into(), token: Some("s3cret".into()), ..Config::default() };
         assert!(!format!("{config:?}").contains("s3cret"));
     }
 

@@ -117,7 +117,7 @@ static CONSUL: LazyLock<Consuls> = LazyLock::new(|| {
         }
     });
     let runtime = Builder::new_current_thread().enable_all().build().expect("a runtime");
-    let client = Consul::new(&ConsulConfig { address, token: None, ca_file: None }).expect("a client");
+    let client = Consul::new(&ConsulConfig { address, ..ConsulConfig::default() }).expect("a client");
     Consuls { body, client, runtime }
 });
 

@@ -40,7 +40,7 @@ impl OwnConsul {
     }
 
     fn config(&self) -> ConsulConfig {
-        ConsulConfig { address: self.address.clone(), token: None, ca_file: None }
+        ConsulConfig { address: self.address.clone(), ..ConsulConfig::default() }
     }
 
     async fn is_ready(&self) {

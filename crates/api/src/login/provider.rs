@@ -4,8 +4,9 @@
 //! that its person types there (RFC 8628). Nothing of either is kept here between two requests, so any member may answer the
 //! next one: who logs in brings it.
 
+use super::client_auth::{self, Credentials, Method};
 use super::web::{Silence, Web};
-use super::{Fault, Login, Person};
+use super::{Fault, Login, Person, claims, graph};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use openidconnect::core::{
@@ -82,6 +83,8 @@ type Client =
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Beside {
     device_authorization_endpoint: Option<DeviceAuthorizationUrl>,
+    /// The Microsoft Graph host of an Entra ID tenant.
+    msgraph_host: Option<String>,
 }
 
 impl AdditionalProviderMetadata for Beside {}
@@ -94,6 +97,11 @@ impl AdditionalClaims for Others {}
 
 impl Provider {
     pub(crate) fn new(login: Login) -> Self {
+        if login.admits_any_google_account() {
+            tracing::warn!(
+                "any Google account can log in: add `domains` to the [[login.groups]] entry with group = \"*\""
+            );
+        }
         Self { login: Arc::new(login), known: Arc::default(), turns: Arc::new(Semaphore::new(AT_ONCE_MAX)) }
     }
 
@@ -105,7 +113,7 @@ impl Provider {
     /// Begins a login by a browser, which comes back to this page of ours.
     pub(crate) async fn begin(&self, page: String) -> Result<Begun, Fault> {
         let metadata = self.known(&self.web()?).await?;
-        let client = self.client(metadata).set_redirect_uri(address(page)?);
+        let client = client(metadata, self.web_credentials()).set_redirect_uri(address(page)?);
         let (challenge, verifier) = PkceCodeChallenge::new_random_sha256();
         let secret = verifier.into_secret();
         let (state, nonce) = (CsrfToken::new(derived("state", &secret)), Nonce::new(derived("nonce", &secret)));
@@ -122,11 +130,13 @@ impl Provider {
             return Err(Fault::Unfinished(why.to_owned()));
         }
         let web = self.web()?;
-        let client = self.client(self.ask(&web).await?).set_redirect_uri(address(page)?);
+        let metadata = self.ask(&web).await?;
+        let client = client(metadata.clone(), self.web_credentials()).set_redirect_uri(address(page)?);
         let request = client.exchange_code(AuthorizationCode::new(code.to_owned())).map_err(|it| self.unfit(&it))?;
         let request = request.set_pkce_verifier(PkceCodeVerifier::new(secret.to_owned()));
         let answer = request.request_async(&web).await.map_err(|it| self.refused(it))?;
-        self.person(&web, &client, &answer, Some(Nonce::new(derived("nonce", secret)))).await
+        let nonce = Nonce::new(derived("nonce", secret));
+        self.person(&web, metadata, self.web_credentials(), &answer, Some(nonce)).await
     }
 
     /// Begins a login by something that has no browser: its person types a code at the provider's.
@@ -137,34 +147,59 @@ impl Provider {
             let why = format!("{} lets nobody log in from a command line: have an admin make a token", self.login.name);
             return Err(Fault::Unfit(why));
         };
-        let client = self.client(metadata).set_device_authorization_url(url);
-        let request = client.exchange_device_code().add_scopes(self.scopes());
-        request.request_async(&web).await.map_err(|it| self.refused(it))
+        let (credentials, mut rejection) = (self.device_credentials(), None);
+        for method in self.device_methods(&metadata) {
+            let client = device_client(&metadata, credentials, *method).set_device_authorization_url(url.clone());
+            let mut request = client.exchange_device_code().add_scopes(self.scopes());
+            if *method == Method::BasicWithClientId {
+                request = request.add_extra_param("client_id", credentials.id);
+            }
+            match request.request_async(&web).await {
+                Ok(response) => return Ok(response),
+                Err(error) if client_auth::is_rejection(&error) => rejection = Some(error.to_string()),
+                Err(error) => return Err(self.refused(error)),
+            }
+        }
+        Err(self.device_client_rejected(rejection))
     }
 
     /// Asks once whether the person of a device has said yes, which asks every so many seconds.
     pub(crate) async fn look_at_device(&self, code: &str, interval_s: u64) -> Result<Progress, Fault> {
         let web = self.web()?;
-        let client = self.client(self.known(&web).await?);
+        let metadata = self.known(&web).await?;
         // The library wants all of the provider's first answer, and looks at these two of it.
         let device = json!({
             "device_code": code, "interval": interval_s,
             "user_code": "", "verification_uri": self.login.issuer, "expires_in": KNOWN_FOR.as_secs(),
         });
         let device: CoreDeviceAuthorizationResponse = serde_json::from_value(device).map_err(|it| self.unfit(&it))?;
-        let request = client.exchange_device_access_token(&device).map_err(|it| self.unfit(&it))?;
         // It would wait and ask again by itself; here the device does that, and no answer is on its way by then.
         let (tell, mut told) = mpsc::unbounded_channel();
-        let wait = |it: Duration| {
-            let _ = tell.send(it);
-            pending()
-        };
-        let answer = tokio::select! {
-            answer = request.request_async(&web, wait, None) => answer.map_err(|it| self.refused(it))?,
-            Some(wait) = told.recv() => return Ok(Progress::Waits(wait)),
-        };
-        let client = self.client(self.ask(&web).await?);
-        self.person(&web, &client, &answer, None).await.map(Progress::Done)
+        let (credentials, mut rejection) = (self.device_credentials(), None);
+        for method in self.device_methods(&metadata) {
+            let client = device_client(&metadata, credentials, *method);
+            let mut request = client.exchange_device_access_token(&device).map_err(|it| self.unfit(&it))?;
+            if *method == Method::BasicWithClientId {
+                request = request.add_extra_param("client_id", credentials.id);
+            }
+            let wait = |it: Duration| {
+                let _ = tell.send(it);
+                pending()
+            };
+            let response = tokio::select! {
+                response = request.request_async(&web, wait, None) => response,
+                Some(wait) = told.recv() => return Ok(Progress::Waits(wait)),
+            };
+            match response {
+                Ok(response) => {
+                    let metadata = self.ask(&web).await?;
+                    return self.person(&web, metadata, credentials, &response, None).await.map(Progress::Done);
+                }
+                Err(error) if client_auth::is_rejection(&error) => rejection = Some(error.to_string()),
+                Err(error) => return Err(self.refused(error)),
+            }
+        }
+        Err(self.device_client_rejected(rejection))
     }
 
     /// Reads who it is, once the provider's keys say that it is the provider who says so. They were asked for after the
@@ -172,19 +207,28 @@ impl Provider {
     async fn person(
         &self,
         web: &Web,
-        client: &Client,
+        metadata: Metadata,
+        credentials: Credentials<'_>,
         answer: &CoreTokenResponse,
         nonce: Option<Nonce>,
     ) -> Result<Person, Fault> {
         let missing = || Fault::Unfit(format!("{} does not say who you are: it sends no ID token", self.login.name));
         let token = answer.id_token().ok_or_else(missing)?;
-        let verifier = client.id_token_verifier();
+        let graph_host = metadata.additional_metadata().msgraph_host.clone();
+        let client = client(metadata, credentials);
+        // `check_authorized_party` decides about additional audiences.
+        let verifier = client.id_token_verifier().set_other_audience_verifier_fn(|_| true);
         let claims = match &nonce {
             Some(nonce) => token.claims(&verifier, nonce),
             None => token.claims(&verifier, |_: Option<&Nonce>| Ok(())),
         };
         let subject = claims.map_err(|it| self.not_believed(&it))?.subject().clone();
         let mut claims = payload(&token.to_string());
+        claims::check_authorized_party(&claims, credentials.id).map_err(|it| self.unfit(&it))?;
+        if self.login.needs_group_lookup(&claims) {
+            let groups = graph::groups(web, &self.login, graph_host.as_deref(), answer.access_token()).await?;
+            claims.insert(self.login.groups_claim.clone(), groups.into());
+        }
         // Many keep the token short, and say the rest to who asks.
         if !self.login.is_enough(&claims)
             && let Ok(request) = client.user_info(answer.access_token().clone(), Some(subject))
@@ -198,13 +242,29 @@ impl Provider {
         self.login.person(&claims)
     }
 
-    fn client(&self, metadata: Metadata) -> Client {
-        let Login { client_id, client_secret, .. } = &*self.login;
-        let takes = metadata.token_endpoint_auth_methods_supported().cloned();
-        let secret = client_secret.clone().map(ClientSecret::new);
-        let client = CoreClient::from_provider_metadata(metadata, ClientId::new(client_id.clone()), secret);
-        let takes_basic = takes.is_none_or(|it| it.contains(&CoreClientAuthMethod::ClientSecretBasic));
-        client.set_auth_type(if takes_basic { AuthType::BasicAuth } else { AuthType::RequestBody })
+    fn web_credentials(&self) -> Credentials<'_> {
+        Credentials { id: &self.login.client_id, secret: self.login.client_secret.as_deref() }
+    }
+
+    fn device_credentials(&self) -> Credentials<'_> {
+        let separate = self.login.device_client.as_ref();
+        separate.map_or_else(|| self.web_credentials(), |it| Credentials { id: &it.id, secret: it.secret.as_deref() })
+    }
+
+    fn device_methods(&self, metadata: &Metadata) -> &'static [Method] {
+        let basic = supports(metadata, &CoreClientAuthMethod::ClientSecretBasic);
+        let post = supports(metadata, &CoreClientAuthMethod::ClientSecretPost);
+        client_auth::methods(&self.login, client_auth::Supported { basic, post })
+    }
+
+    fn device_client_rejected(&self, rejection: Option<String>) -> Fault {
+        let fix = if self.login.device_client.is_some() {
+            "check `device_client_id` and `device_client_secret_file`, and that the client may use the device flow"
+        } else {
+            "many providers need a separate client for the device flow: create one and set `device_client_id`"
+        };
+        let (id, rejection) = (self.device_credentials().id, rejection.unwrap_or_default());
+        self.unfit(&format!("it rejected the device flow for the client '{id}' ({rejection}); {fix}"))
     }
 
     fn scopes(&self) -> Vec<Scope> {
@@ -264,8 +324,10 @@ impl Provider {
             "invalid_client" | "unauthorized_client" => self.unfit(&format!(
                 "it does not take this cluster as its client, by `client_id` and its secret: {answer}"
             )),
-            "access_denied" => Fault::Unfinished(format!("{name} was told not to let you in: {answer}")),
-            "expired_token" | "invalid_grant" => {
+            "access_denied" | "authorization_declined" => {
+                Fault::Unfinished(format!("{name} was told not to let you in: {answer}"))
+            }
+            "expired_token" | "invalid_grant" | "bad_verification_code" => {
                 Fault::Unfinished(format!("{name} does not know this login any more: log in again ({answer})"))
             }
             _ => self.unfit(&answer),
@@ -287,6 +349,24 @@ impl Provider {
             }
         }
     }
+}
+
+fn supports(metadata: &Metadata, method: &CoreClientAuthMethod) -> bool {
+    // The discovery specification makes HTTP Basic the default.
+    let methods = metadata.token_endpoint_auth_methods_supported();
+    methods.map_or(*method == CoreClientAuthMethod::ClientSecretBasic, |it| it.contains(method))
+}
+
+fn client(metadata: Metadata, credentials: Credentials<'_>) -> Client {
+    let uses_basic = supports(&metadata, &CoreClientAuthMethod::ClientSecretBasic);
+    let secret = credentials.secret.map(|it| ClientSecret::new(it.to_owned()));
+    let client = CoreClient::from_provider_metadata(metadata, ClientId::new(credentials.id.to_owned()), secret);
+    client.set_auth_type(if uses_basic { AuthType::BasicAuth } else { AuthType::RequestBody })
+}
+
+fn device_client(metadata: &Metadata, credentials: Credentials<'_>, method: Method) -> Client {
+    let auth_type = if method == Method::Body { AuthType::RequestBody } else { AuthType::BasicAuth };
+    client(metadata.clone(), credentials).set_auth_type(auth_type)
 }
 
 /// What both sides know a login by, and what the provider puts into its answer: each follows from the secret, which does not

@@ -1,5 +1,7 @@
 //! People who log in, by a provider that says what it is told to.
 
+mod providers;
+
 use super::world::{Answer, World};
 use crate::context::Config;
 use crate::login::{Grant, Login};
@@ -98,6 +100,7 @@ impl Provider {
             issuer: self.issuer.clone(),
             client_id: "ekiden".to_owned(),
             client_secret: Some(SECRET.to_owned()),
+            device_client: None,
             ca: None,
             scopes: vec!["email".to_owned()],
             name_claim: "email".to_owned(),

@@ -1,10 +1,10 @@
 //! By which identity provider people log in, as typed.
 
 use super::{Violations, duration};
-use api::login::{Grant, Login};
+use api::login::{DeviceClient, Grant, Login};
 use axum::http::Uri;
 use serde::Deserialize;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// A login that lasts longer is one that nobody remembers: machines have tokens.
@@ -18,6 +18,8 @@ pub(crate) struct LoginArgs {
     pub(crate) name: Option<String>,
     pub(crate) client_id: String,
     pub(crate) client_secret_file: Option<PathBuf>,
+    pub(crate) device_client_id: Option<String>,
+    pub(crate) device_client_secret_file: Option<PathBuf>,
     pub(crate) ca_file: Option<PathBuf>,
     pub(crate) scopes: Option<Vec<String>>,
     pub(crate) name_claim: Option<String>,
@@ -34,6 +36,8 @@ pub(crate) struct GroupArg {
     pub(crate) role: String,
     #[serde(default)]
     pub(crate) scope: Option<String>,
+    #[serde(default)]
+    pub(crate) domains: Option<Vec<String>>,
 }
 
 impl LoginArgs {
@@ -49,13 +53,16 @@ impl LoginArgs {
         if self.client_id.is_empty() {
             violations.add("login.client_id", "say as what the provider knows this cluster");
         }
-        let client_secret = self.client_secret_file.and_then(|file| match std::fs::read_to_string(&file) {
-            Ok(secret) => Some(secret.trim().to_owned()),
-            Err(err) => {
-                violations.add("login.client_secret_file", format!("{}: {err}", file.display()));
-                None
+        let client_secret = read_secret("login.client_secret_file", self.client_secret_file.as_deref(), violations);
+        let device_secret_file = self.device_client_secret_file.as_deref();
+        let device_secret = read_secret("login.device_client_secret_file", device_secret_file, violations);
+        match self.device_client_id.as_deref() {
+            Some("") => violations.add("login.device_client_id", "must not be empty"),
+            None if device_secret_file.is_some() => {
+                violations.add("login.device_client_id", "is required when device_client_secret_file is set");
             }
-        });
+            _ => {}
+        }
         let lasts = duration("login.lasts", self.lasts.as_deref().unwrap_or("12h"), violations);
         if lasts < Duration::from_mins(1) || lasts > LASTS_MAX && lasts != Duration::MAX {
             violations.add("login.lasts", "must be at least 1m, and at most 720h");
@@ -65,7 +72,11 @@ impl LoginArgs {
         }
         let mut groups = Vec::new();
         for it in &self.groups {
-            match Grant::parse(&it.group, &it.role, it.scope.as_deref().unwrap_or("/")) {
+            let mut grant = Grant::parse(&it.group, &it.role, it.scope.as_deref().unwrap_or("/"));
+            if let Some(domains) = &it.domains {
+                grant = grant.and_then(|it| it.limit_to_domains(domains));
+            }
+            match grant {
                 Ok(grant) => groups.push(grant),
                 Err(why) => violations.add("login.groups", why),
             }
@@ -75,6 +86,7 @@ impl LoginArgs {
             name: text(self.name, host),
             client_id: self.client_id,
             client_secret,
+            device_client: self.device_client_id.map(|id| DeviceClient { id, secret: device_secret }),
             ca: self.ca_file,
             scopes: self.scopes.unwrap_or_else(|| ["profile", "email"].map(str::to_owned).to_vec()),
             name_claim: text(self.name_claim, "email"),
@@ -82,6 +94,17 @@ impl LoginArgs {
             lasts,
             groups,
             issuer: self.issuer,
+        }
+    }
+}
+
+fn read_secret(key: &'static str, file: Option<&Path>, violations: &mut Violations) -> Option<String> {
+    let file = file?;
+    match std::fs::read_to_string(file) {
+        Ok(secret) => Some(secret.trim().to_owned()),
+        Err(err) => {
+            violations.add(key, format!("{}: {err}", file.display()));
+            None
         }
     }
 }
@@ -104,6 +127,40 @@ mod tests {
         assert_eq!((&*login.name, &*login.name_claim, &*login.groups_claim), ("id.example", "email", "groups"));
         assert_eq!((login.lasts, login.client_secret), (Duration::from_hours(12), None));
         assert_eq!(login.groups, [Grant::parse("*", "viewer", "/").unwrap()]);
+    }
+
+    fn with_keys(login: &str, group: &str) -> Result<Login, String> {
+        checked(&format!(
+            "issuer = 'https://id.example'\nclient_id = 'web'\n{login}\n[[groups]]\ngroup = '*'\nrole = 'viewer'\n{group}"
+        ))
+    }
+
+    #[test]
+    fn reads_a_public_or_confidential_device_client() {
+        let client = |keys: &str| with_keys(keys, "").map(|it| it.device_client.map(|it| (it.id, it.secret)));
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "s3cret\n").unwrap();
+        let secret = format!("device_client_secret_file = '{}'", file.path().display());
+        assert_eq!(client(""), Ok(None));
+        assert_eq!(client("device_client_id = 'cli'"), Ok(Some(("cli".into(), None))));
+        assert_eq!(
+            client(&format!("device_client_id = 'cli'\n{secret}")),
+            Ok(Some(("cli".into(), Some("s3cret".into()))))
+        );
+        for keys in [secret.as_str(), "device_client_id = ''"] {
+            assert!(client(keys).unwrap_err().contains("login.device_client_id: "), "{keys}");
+        }
+    }
+
+    #[test]
+    fn validates_domains() {
+        assert_ne!(with_keys("", "domains = ['example.com']").unwrap().groups, with_keys("", "").unwrap().groups);
+        for domains in ["[]", "['']", "['@example.com']", "['*.example.com']", "['a.example, b.example']"] {
+            assert!(
+                with_keys("", &format!("domains = {domains}")).unwrap_err().contains("login.groups: "),
+                "{domains}"
+            );
+        }
     }
 
     #[test]

@@ -400,11 +400,14 @@ mod tests {
             .replace("# secret_access_key_file =", "secret_access_key_file =")
             .replace("# [consul]", "[consul]")
             .replace("# address", "address")
+            .replace("# cert_file", "cert_file")
             .replace("# [login]", "[login]")
             .replace("# [[login", "[[login")
             .replace("# issuer", "issuer")
             .replace("# name", "name")
             .replace("# client", "client")
+            .replace("# device_client", "device_client")
+            .replace("# domains", "domains")
             .replace("# scope", "scope")
             .replace("# groups_claim", "groups_claim")
             .replace("# lasts", "lasts")
@@ -458,7 +461,15 @@ mod tests {
                     secret_access_key_file: Some(_),
                 }),
             consul:
-                Some(ConsulArgs { address: Some(_), token: _, token_file: Some(_), ca_file: Some(_), drain_ms: None }),
+                Some(ConsulArgs {
+                    address: Some(_),
+                    token: _,
+                    token_file: Some(_),
+                    ca_file: Some(_),
+                    cert_file: Some(_),
+                    key_file: Some(_),
+                    drain_ms: None,
+                }),
             log: Some(_),
             log_format: Some(_),
         } = toml::from_str(&text).unwrap()
@@ -470,6 +481,8 @@ mod tests {
             name: Some(_),
             client_id: _,
             client_secret_file: Some(_),
+            device_client_id: Some(_),
+            device_client_secret_file: Some(_),
             ca_file: Some(_),
             scopes: Some(_),
             name_claim: Some(_),
