@@ -7,7 +7,9 @@
 use crate::command::{Command, Principal, Refusal, Rejected};
 use crate::event::Event;
 use crate::external::External;
-use crate::model::{App, AppId, Deployment, DeploymentId, GroupUpdate, PathId, Role, Sum, Token};
+use crate::model::{
+    App, AppId, Deployment, DeploymentId, GroupUpdate, InstanceId, PathId, Role, Sum, Token, VolumeChange,
+};
 use crate::services::Services;
 use crate::state::{Lookups, State};
 use imbl::OrdMap;
@@ -159,6 +161,16 @@ impl State {
             Command::Kill { instances, .. } => {
                 let known = instances.iter().filter_map(|it| self.instances.get(it));
                 known.map(|it| PathId::from(&it.app)).collect()
+            }
+            Command::ChangeVolumes { change } => {
+                let owner = |it: &InstanceId| self.reservation(*it).map(|it| PathId::from(&it.app));
+                match change {
+                    VolumeChange::Remove { volume } => owner(volume).into_iter().collect(),
+                    VolumeChange::Restore { volumes, app: id, .. } => {
+                        volumes.iter().filter_map(owner).chain(app(id)).collect()
+                    }
+                    VolumeChange::Import { app: id, .. } | VolumeChange::CancelImport { app: id } => app(id),
+                }
             }
             Command::Enter { instance, .. } => {
                 self.instances.get(instance).map(|it| PathId::from(&it.app)).into_iter().collect()
@@ -316,6 +328,7 @@ impl Command {
             | Self::Pause { .. }
             | Self::Continue { .. }
             | Self::Kill { .. }
+            | Self::ChangeVolumes { .. }
             | Self::ResetBackoff { .. }
             | Self::Lock { .. }
             | Self::Pin { .. }

@@ -10,6 +10,7 @@ mod deploy;
 mod environments;
 mod execute;
 mod groups;
+mod imports;
 mod jobs;
 mod kept;
 mod learn;
@@ -29,11 +30,12 @@ mod tokens;
 mod tree;
 mod undo;
 mod versions;
+mod volume_restore;
+mod volumes;
 
 pub use orphans::MAX_ORPHANS;
 
 pub use deploy::{DEADLINE_LABEL, ROLLBACK_LABEL};
-pub(crate) use execute::volume_bytes;
 pub use moves::Bond;
 pub use tree::KEPT_TREE_VERSIONS;
 pub use versions::KEPT_VERSIONS;
@@ -74,6 +76,7 @@ impl State {
         let mut change = Changing { state: self, applied, ordinal: 0, touched, principal: entry.principal };
         change.state.check_access(&change.principal, &entry.command)?;
         change.take(entry.command)?;
+        change.update_volumes();
         change.keep_standings();
         Ok(change.applied)
     }
@@ -113,6 +116,7 @@ impl Changing<'_> {
             Command::Pause { deployment } => self.pause(deployment),
             Command::Continue { deployment } => self.go_on(deployment),
             Command::Kill { instances, scale, force, wipe } => self.kill(&instances, scale, force, wipe),
+            Command::ChangeVolumes { change } => self.change_volumes(change),
             Command::ResetBackoff { app } => self.reset_backoff(&app),
             Command::Lock { path, terms } => self.lock(path, terms),
             Command::Pin { app, terms } => self.pin(&app, terms),
@@ -197,6 +201,7 @@ impl Changing<'_> {
             return Err(Rejected::Nothing);
         }
         self.state.level = level;
+        self.touch_apps_with_volumes();
         Ok(())
     }
 

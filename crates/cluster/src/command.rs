@@ -5,7 +5,7 @@ use crate::event::Event;
 use crate::model::{
     AppId, AppSpec, Asker, Closeness, ClusterId, CordonTerms, DeploymentId, EnvironmentTerms, GroupUpdate, InstanceId,
     Lock, LockId, LockTerms, Member, Moment, NodeDescription, NodeId, Once, PathId, PerfReport, Provenance, Release,
-    RunPolicy, Sealed, Settings, StopReason, Stranger, Sum, Timestamp, TokenTerms, Version,
+    RunPolicy, Sealed, Settings, StopReason, Stranger, Sum, Timestamp, TokenTerms, Version, VolumeChange,
 };
 pub use crate::rejected::{Barred, Guard, Misnamed, Refusal, Rejected, SharedService};
 use serde::{Deserialize, Serialize};
@@ -243,6 +243,11 @@ pub enum Command {
         /// Also destroy the volumes of resident ones.
         wipe: bool,
     },
+    /// Removes or restores persistent volumes, or starts or cancels an import.
+    ChangeVolumes {
+        /// The change.
+        change: VolumeChange,
+    },
     /// Ends an app's launch delay.
     ResetBackoff {
         /// Which app.
@@ -461,6 +466,7 @@ impl Command {
             | Self::Pause { .. }
             | Self::Continue { .. }
             | Self::Kill { .. }
+            | Self::ChangeVolumes { .. }
             | Self::ResetBackoff { .. }
             | Self::Lock { .. }
             | Self::Pin { .. }
@@ -636,6 +642,11 @@ pub enum Step {
         /// Which one.
         path: PathId,
     },
+    /// A retained volume has expired.
+    ExpireVolume {
+        /// The volume.
+        volume: InstanceId,
+    },
     /// A node was closed for a time that is over.
     Uncordon {
         /// Which one.
@@ -686,7 +697,7 @@ impl Step {
             Self::Stop { .. } => return Self::STOP_BYTES,
             Self::Uncordon { node } => node.as_str().len(),
             Self::EndEnvironment { path } => path.as_str().len(),
-            Self::Follow { .. } | Self::Unlock { .. } | Self::Stay { .. } => 0,
+            Self::Follow { .. } | Self::Unlock { .. } | Self::Stay { .. } | Self::ExpireVolume { .. } => 0,
         };
         Self::FRAME_BYTES + texts
     }
@@ -709,8 +720,24 @@ pub struct Applied {
     pub lock: Option<Arc<Lock>>,
     /// Apps that came to a name in Consul that another app has as well.
     pub shared_services: Vec<SharedService>,
+    /// Apps whose new instances do not get the data that the user may expect.
+    pub volume_notices: Vec<(AppId, VolumeNotice)>,
     /// What happened, in order.
     pub events: Vec<Event>,
+}
+
+/// Which volumes the new instances of an app get.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum VolumeNotice {
+    /// The app was scaled up, and instances do not share volumes.
+    ScaledUp {
+        /// The number of instances that get a new volume.
+        created: u32,
+        /// The number of instances that get a volume left over from scaling down.
+        reused: u32,
+    },
+    /// The app is new, and does not get the retained volumes of an earlier app with the same id.
+    Retained,
 }
 
 #[cfg(test)]

@@ -60,7 +60,7 @@ pub enum Event {
         /// The version of the tree from which on it is so.
         version: Version,
     },
-    /// A resident instance's place on its node is to be destroyed, or was.
+    /// A reservation has a new role, is to be destroyed, or was destroyed.
     ReservationChanged {
         /// The reservation, as it is now or was last.
         reservation: Arc<Reservation>,

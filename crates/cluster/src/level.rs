@@ -6,7 +6,7 @@
 //! it. Until then every member can be taken back to the version before.
 
 use crate::command::{Command, Step};
-use crate::model::{AppSpec, GroupUpdate};
+use crate::model::{AppSpec, GroupUpdate, Settings};
 use crate::state::State;
 
 /// The level that this program reads, with all before it.
@@ -101,6 +101,21 @@ pub(crate) const HOLDS: u32 = 9;
 /// From which level on an instance that is gone by no deed of its own does not delay its app.
 pub(crate) const BLAMELESS: u32 = 10;
 
+/// The level that adds spare and retained volumes, and imports.
+pub(crate) const VOLUMES: u32 = 11;
+
+impl Settings {
+    /// These settings, with defaults for those that cannot be written at `level`.
+    #[must_use]
+    pub fn writable_at(&self, level: u32) -> Self {
+        let mut settings = self.clone();
+        if level < VOLUMES {
+            settings.volume_retention_ms = Self::default().volume_retention_ms;
+        }
+        settings
+    }
+}
+
 impl Command {
     /// From which level on it may be written. What members say of their own levels every program reads that has any.
     pub fn level(&self) -> u32 {
@@ -114,6 +129,9 @@ impl Command {
             Self::Degrade { clock: Some(_), .. } => CLOCKS,
             Self::FindStrangers { strangers, .. } if strangers.iter().any(|it| it.footprint.is_some()) => FOOTPRINTS,
             Self::Hold { .. } => HOLDS,
+            Self::ChangeVolumes { .. } => VOLUMES,
+            Self::Configure { settings } if *settings != settings.writable_at(VOLUMES - 1) => VOLUMES,
+            Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::ExpireVolume { .. })) => VOLUMES,
             Self::Revoke { .. } => REVOCATIONS,
             Self::SetSecret { .. } | Self::RemoveSecret { .. } => SECRETS,
             Self::Cordon { .. } => CORDONS,

@@ -71,6 +71,7 @@ mod roster;
 mod run_policies;
 pub mod secrets;
 mod services;
+mod volumes;
 mod work;
 
 pub mod agent;
@@ -81,7 +82,7 @@ pub mod testing;
 
 pub use command::{
     Adopted, Adoption, Applied, Barred, Command, Entry, Expect, Guard, Misnamed, Order, Principal, Refusal, Rejected,
-    Scaling, SharedService, Step, Terms,
+    Scaling, SharedService, Step, Terms, VolumeNotice,
 };
 pub use event::Event;
 pub use model::*;

@@ -10,7 +10,9 @@ use crate::event::Event;
 use crate::explain;
 use crate::gain;
 use crate::level::DECLINES;
-use crate::model::{App, AppId, Deployment, DeploymentId, Environment, LockId, Moment, NodeId, PathId, StopReason};
+use crate::model::{
+    App, AppId, Deployment, DeploymentId, Environment, InstanceId, LockId, Moment, NodeId, PathId, StopReason,
+};
 use crate::place::{self, Placed, Room};
 use crate::relief::{PAUSE_MS, Relief, Wards};
 use crate::rollout::{self, Decision};
@@ -49,6 +51,8 @@ pub struct Agenda {
     locks: Timers<LockId>,
     /// When an environment's time is over.
     environments: Timers<PathId>,
+    /// When a retained volume expires.
+    volumes: Timers<InstanceId>,
     /// Who was replaced lately while many failed at once.
     relief: Relief,
 }
@@ -126,6 +130,7 @@ impl Agenda {
             deadlines: deadlines.collect(),
             locks: locks.collect(),
             environments: environments.collect(),
+            volumes: state.reservations().filter_map(|it| Some((it.retention()?.until, it.id))).collect(),
             ..Self::default()
         }
     }
@@ -135,9 +140,10 @@ impl Agenda {
         self.due.insert(app);
     }
 
-    /// Lets environments be as they are, whatever time it is.
-    pub(crate) fn forget_environments(&mut self) {
+    /// Drops the timers that end environments and expire retained volumes.
+    pub(crate) fn forget_expiries(&mut self) {
         self.environments = Timers::default();
+        self.volumes = Timers::default();
     }
 
     /// Puts one app on it for later.
@@ -146,9 +152,9 @@ impl Agenda {
     }
 
     /// How many times it keeps, at which to look at something: no more than there are apps, deployments under way, locks,
-    /// environments and closed nodes.
+    /// environments, closed nodes and retained volumes.
     pub fn n_timers(&self) -> usize {
-        let others = self.cordons.queue.len() + self.environments.queue.len();
+        let others = self.cordons.queue.len() + self.environments.queue.len() + self.volumes.queue.len();
         self.timers.queue.len() + self.deadlines.queue.len() + self.locks.queue.len() + others
     }
 
@@ -195,10 +201,15 @@ impl Agenda {
                     self.add(app.clone());
                 }
                 Event::NodeChanged { node } => self.note_node(state, node.id()),
-                Event::NodeRemoved { .. }
-                | Event::ReservationChanged { .. }
-                | Event::NodeJudged { .. }
-                | Event::OrphansChanged { .. } => {
+                Event::ReservationChanged { reservation } => {
+                    match reservation.retention() {
+                        Some(retention) => self.volumes.set(retention.until, reservation.id),
+                        None => self.volumes.drop(&reservation.id),
+                    }
+                    self.add(reservation.app.clone());
+                    self.due.append(&mut self.waiting);
+                }
+                Event::NodeRemoved { .. } | Event::NodeJudged { .. } | Event::OrphansChanged { .. } => {
                     self.due.append(&mut self.waiting);
                 }
                 Event::LockTaken { lock } => {
@@ -236,7 +247,7 @@ impl Agenda {
     /// When to look again if nothing happens.
     pub fn next_wake(&self) -> Option<Moment> {
         let all = [self.timers.next(), self.deadlines.next(), self.locks.next(), self.cordons.next()];
-        all.into_iter().chain([self.environments.next()]).flatten().min()
+        all.into_iter().chain([self.environments.next(), self.volumes.next()]).flatten().min()
     }
 
     /// Whether something waits for its time to come.
@@ -245,6 +256,7 @@ impl Agenda {
             || self.locks.next().is_some()
             || self.cordons.next().is_some()
             || self.environments.next().is_some()
+            || self.volumes.next().is_some()
             || state.active_deployments().any(|it| it.due().is_some())
     }
 
@@ -301,6 +313,20 @@ impl Agenda {
     fn look_at_environment(&mut self, environment: Option<&Arc<Environment>>) {
         if let Some((environment, due)) = environment.and_then(|it| Some((it, it.due()?))) {
             self.environments.set(due, environment.path.clone());
+        }
+    }
+
+    /// Plans the destruction of retained volumes that have expired.
+    fn expire_volumes(&mut self, state: &State, now: Moment, steps: &mut Steps) {
+        while steps.have_room()
+            && let Some(volume) = self.volumes.take(now)
+        {
+            let Some(retention) = state.reservation(volume).and_then(|it| it.retention()) else { continue };
+            if retention.until <= now {
+                steps.push(Step::ExpireVolume { volume });
+            }
+            // Check again in case the step is lost.
+            self.volumes.set(retention.until.max(now.plus_ms(EXPIRE_AGAIN_MS)), volume);
         }
     }
 
@@ -376,6 +402,7 @@ pub fn plan(state: &State, agenda: &mut Agenda, now: Moment) -> Plan {
     agenda.unlocked(state, now, &mut steps);
     agenda.uncordoned(state, now, &mut steps);
     agenda.over(state, now, &mut steps);
+    agenda.expire_volumes(state, now, &mut steps);
     let (mut has_placed, mut n_declined) = (false, 0);
     let (mut room, mut wards) = (Room::of(state), Wards::default());
     while steps.have_room()

@@ -97,7 +97,7 @@ impl Rehearsal {
         }
         self.agenda.note(&self.state, &applied.events);
         // That an environment ends or sleeps some day is no part of it.
-        self.agenda.forget_environments();
+        self.agenda.forget_expiries();
         Ok(applied)
     }
 

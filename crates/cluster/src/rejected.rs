@@ -127,6 +127,15 @@ pub enum Rejected {
         /// Who has it.
         app: AppId,
     },
+    /// No such persistent volume.
+    #[error("volume {volume} does not exist; run `ekiden volume list` to see all volumes")]
+    NoVolume {
+        /// The volume.
+        volume: InstanceId,
+    },
+    /// A change to persistent volumes is not possible in their current state. The text has the problem and the fix.
+    #[error("{0}")]
+    VolumeConflict(String),
     /// Another app is found under this name, and the operator wants one for each.
     #[error(
         "App '{}' would be found in Consul as '{}', as app '{}' is. Choose another id or port name, or name the service by the label 'consul'.",

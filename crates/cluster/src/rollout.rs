@@ -533,7 +533,11 @@ fn by_dispensability<'a>(
     }
     let youngest_first = policy.kill_selection == KillSelection::YoungestFirst;
     let (serving, idle): (Vec<_>, Vec<_>) = ranked.into_iter().partition(|(rank, _)| rank[0]);
-    let in_order = move |(_, all): (_, Vec<_>)| merged(all, youngest_first);
+    let has_volumes = !app.reservations.is_empty();
+    let in_order = move |(_, all): (_, Vec<_>)| -> Box<dyn Iterator<Item = InstanceId> + 'a> {
+        let all = merged(all, youngest_first);
+        if has_volumes { Box::new(by_volume_age(state, all, youngest_first).into_iter()) } else { Box::new(all) }
+    };
     let idle = idle.into_iter().flat_map(in_order);
     let serving = serving.into_iter().flat_map(in_order);
     let spread: Vec<&str> =
@@ -542,6 +546,16 @@ fn by_dispensability<'a>(
         return (idle, Box::new(serving));
     }
     (idle, Box::new(std::iter::once_with(move || evenly(state, serving, &spread)).flatten()))
+}
+
+/// Sorts instances by the age of their volumes, so that restarts do not change which data a scale-down keeps in use.
+fn by_volume_age(state: &State, instances: impl Iterator<Item = InstanceId>, youngest_first: bool) -> Vec<InstanceId> {
+    let mut instances: Vec<InstanceId> = instances.collect();
+    instances.sort_by_cached_key(|id| state.instance(*id).and_then(|it| it.reservation).unwrap_or(*id));
+    if youngest_first {
+        instances.reverse();
+    }
+    instances
 }
 
 /// Merges what is in order.

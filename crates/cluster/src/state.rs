@@ -646,7 +646,7 @@ impl State {
             leave_after: policy.map_or(1, |it| self.leave_after(it)),
             reservation: instance.reservation,
             policy: followed.map_or_else(Version::default, |it| it.configured),
-            spec: if stop { None } else { self.spec_of(instance) },
+            spec: if stop { None } else { self.spec_of(instance).map(|it| self.with_import(instance, it)) },
             secrets: BTreeMap::new(),
         }
     }

@@ -153,10 +153,11 @@ impl Leader {
     /// monotonic clock's time, `now` the cluster's own.
     pub fn tick(&mut self, state: &State, clock: Timestamp, now: Moment) -> Vec<Ask> {
         let lost = self.liveness.lost(state, clock);
+        let settings = self.settings.writable_at(state.level());
         let command = if state.cluster() == ClusterId::default() {
             Command::Found { cluster: self.beginning.cluster }
-        } else if *state.settings() != self.settings {
-            Command::Configure { settings: self.settings.clone() }
+        } else if *state.settings() != settings {
+            Command::Configure { settings }
         } else if let Some(rise) = state.rise(self.all_members(state)) {
             rise
         } else if let Some(members) = self.new_members(state) {

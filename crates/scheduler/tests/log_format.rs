@@ -482,6 +482,7 @@ fn name(command: &Command) -> &'static str {
         Command::Pause { .. } => "pause",
         Command::Continue { .. } => "continue",
         Command::Kill { .. } => "kill",
+        Command::ChangeVolumes { .. } => "change_volumes",
         Command::ResetBackoff { .. } => "reset_backoff",
         Command::Lock { .. } => "lock",
         Command::Pin { .. } => "pin",

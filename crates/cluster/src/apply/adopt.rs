@@ -5,10 +5,10 @@
 
 use super::Changing;
 use super::deploy::{Target, Targets};
-use super::execute::{Seat, volume_bytes};
+use super::execute::Seat;
 use crate::agent::Seen;
 use crate::command::{Adopted, Adoption, Rejected, Terms};
-use crate::model::{AppId, AppSpec, AppVersion, Instance, InstanceId, Node, Timestamp};
+use crate::model::{AppId, AppSpec, AppVersion, Instance, InstanceId, Node, Timestamp, VolumeRole};
 use crate::pattern::Patterns;
 use std::sync::Arc;
 
@@ -43,7 +43,9 @@ impl Changing<'_> {
             node.port_holder(*port, protocol).filter(runs).map(|holder| format!("its port {port} is {holder}'s"))
         });
         let place = it.reservation.and_then(|it| self.state.reservations.get(&it));
-        let is_others = place.is_some_and(|it| it.app != *id || it.node != *node.id() || it.doomed);
+        let is_others = place.is_some_and(|it| {
+            it.app != *id || it.node != *node.id() || !it.is_attached() || it.role == VolumeRole::Fallback
+        });
         Ok(if node.is_lost() {
             Some(format!("node {} is lost", node.id()))
         } else if orphan.doomed {
@@ -107,7 +109,7 @@ impl Changing<'_> {
         }
         let (Some(app), Some(node)) = (self.state.apps.get(id), self.state.nodes.get(&node)) else { return };
         let (app, node) = (app.as_ref().clone(), node.as_ref().clone());
-        let extra_bytes = volume_bytes(version);
+        let extra_bytes = version.spec.volume_bytes();
         let instance = self.seat(app, version, node, Seat { id: instance, ports, reservation, extra_bytes });
         self.observe(&instance, seen);
     }

@@ -291,6 +291,7 @@ impl Changing<'_> {
             }
         }
         let changed = !changes.is_empty();
+        self.note_new_volumes(&changes);
         for (app, change) in inherited.changes {
             if let Some(record) = self.state.apps.get(&app).filter(|_| !changes.contains_key(&app)) {
                 // One that is on its way to this very version goes on.

@@ -280,6 +280,7 @@ impl Changing<'_> {
         for lock in locks {
             self.end_lock(&lock, LockEnd::Gone);
         }
+        self.destroy_volumes_of(&environment);
         for secret in inside(path, self.state.secrets.keys()) {
             self.state.secrets.remove(&secret);
             self.event(Event::SecretRemoved { path: secret });

@@ -9,7 +9,7 @@ use crate::event::Event;
 use crate::model::{
     App, AppId, AppVersion, Change, Closeness, Condition, Deployment, DeploymentId, FAILURES_KEPT, Goal, Grave, Health,
     Instance, InstanceId, Moment, Node, NodeId, Outcome, Pace, PathId, Protocol, Readiness, Reservation, Since,
-    StopReason, Trust, Version, Volume, WantedHostPort,
+    StopReason, Trust, Version, VolumeRole, WantedHostPort,
 };
 use crate::rollout::{self, Moves, Proof};
 use std::collections::BTreeMap;
@@ -48,6 +48,7 @@ impl Changing<'_> {
                 Step::Progress { deployment, app, closeness } => self.progress(deployment, &app, closeness),
                 Step::Expire { deployment, reason } => self.expire(deployment, reason),
                 Step::Unlock { lock } => self.expire_lock(lock),
+                Step::ExpireVolume { volume } => self.expire_volume(volume),
                 Step::Uncordon { node } => self.expire_cordon(&node),
                 Step::EndEnvironment { path } => self.expire_environment(&path),
                 Step::Tick { app, at } => self.tick(&app, at),
@@ -115,6 +116,7 @@ impl Changing<'_> {
                 holder: Some(id),
                 doomed: false,
                 unused,
+                role: VolumeRole::Active,
             };
             self.state.reservations.insert(reservation, Arc::new(record));
         }
@@ -162,11 +164,13 @@ impl Changing<'_> {
         match reservation {
             Some(id) => {
                 let it = self.state.reservations.get(&id)?;
-                let free = it.app == app.id && it.node == *node && it.holder.is_none() && !it.doomed;
+                let free = it.app == app.id && it.node == *node && it.holder.is_none() && it.is_active();
                 (free && aim.spec.is_resident()).then_some(0)
             }
             None if !aim.spec.is_resident() => Some(0),
-            None => (app.reservations.len() < aim.spec.instances as usize).then(|| volume_bytes(aim)),
+            None => {
+                (self.state.active_volumes(app).count() < aim.spec.instances as usize).then(|| aim.spec.volume_bytes())
+            }
         }
     }
 
@@ -325,9 +329,7 @@ impl Changing<'_> {
     /// Takes a deleted app out of the books; its definitions are remembered with the tree's versions.
     fn bury(&mut self, app: App, removed: Version) {
         self.count_service_ports(Some(&app), None);
-        for reservation in &app.reservations {
-            self.doom(*reservation);
-        }
+        self.release_volumes(&app);
         self.state.note_wanted(app.wanted(), None);
         self.state.apps.remove(&app.id);
         self.state.lookups.rosters.dismiss(&app.id);
@@ -460,12 +462,6 @@ impl Counts {
         }
         !app.is_turning() && self.new - self.moving < wanted && self.existing < max_running
     }
-}
-
-/// What the persistent volumes of one instance take of the disk.
-pub(crate) fn volume_bytes(aim: &AppVersion) -> u64 {
-    let mebibytes = |it: &Volume| if let Volume::Persistent(it) = it { it.size_mib } else { 0 };
-    aim.spec.run.volumes.iter().map(mebibytes).sum::<u64>().saturating_mul(1 << 20)
 }
 
 /// Whether an instance of this version, with these host ports and so much disk for new volumes, has room on the node

@@ -66,6 +66,7 @@ impl Changing<'_> {
         // What was there before had no cycle, unless others have made one since: then there is no order to keep.
         let steps = self.steps(&targets, &inherited.changes).unwrap_or_default();
         self.deploy_as(by, targets, inherited, &steps);
+        self.restore_volumes_removed_by(deployment);
     }
 
     /// Ends a deployment where it stands: an app that it was removing stays.

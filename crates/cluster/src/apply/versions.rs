@@ -114,6 +114,7 @@ impl Changing<'_> {
                 current: Arc::clone(&next),
                 instances: OrdSet::new(),
                 reservations: OrdSet::new(),
+                import: None,
                 deployment: Some(deployment),
                 held: Some(held),
                 removing: false,

@@ -3,8 +3,8 @@
 use super::{
     AppId, Arrival, CheckPort, Constraint, DeploymentId, EndKind, Evidence, Fetch, HealthCheck, HealthKind, InstanceId,
 };
+use super::{Import, Version, Volume, is_job};
 use super::{Moment, NodeId, PathId, Pod, ReadinessCheck, Resources, Runs, Shared, ShunnedNodes, Standing, Timestamp};
-use super::{Version, Volume, is_job};
 use crate::pattern::Patterns;
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
@@ -27,6 +27,9 @@ pub struct App {
     pub instances: OrdSet<InstanceId>,
     /// The places on nodes that its instances have, or had and will have again, where it is resident.
     pub reservations: OrdSet<InstanceId>,
+    /// Its latest data import.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub import: Option<Arc<Import>>,
     /// The deployment that changes it now, if one does: the app is locked.
     pub deployment: Option<DeploymentId>,
     /// The deployment has not come to this app yet, or is paused: till then it stays at what it was.

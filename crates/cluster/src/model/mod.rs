@@ -16,6 +16,7 @@ mod group;
 mod health;
 mod id;
 mod image;
+mod import;
 mod instance;
 mod job;
 mod lock;
@@ -38,6 +39,7 @@ mod time;
 mod token;
 mod trouble;
 mod volume;
+mod volume_role;
 
 pub use app::{
     ANY_ROLE, App, AppSpec, AppVersion, Backoff, CheckTarget, Failure, Held, KillSelection, Network, Policy, PortSpec,
@@ -61,6 +63,7 @@ pub use health::{
 };
 pub use id::{AppId, ClusterId, DeploymentId, IdError, InstanceId, LockId, NodeId, PathId};
 pub use image::{DOCKER_HUB, registry_of};
+pub use import::{Baseline, Import, ImportOutcome, ImportSource};
 pub use instance::{Condition, End, EndKind, Goal, Instance, Since, StopReason};
 pub(crate) use job::LATE_MS_MAX;
 pub use job::{
@@ -94,3 +97,4 @@ pub use time::{Moment, NoMoment, Timestamp, Version};
 pub use token::{LOGINS_MAX, LOGINS_OF_ONE_MAX, Role, TOKENS_MAX, Token, TokenTerms};
 pub use trouble::{Cause, Failures, Shunned, ShunnedNodes, Trouble, Trust, WITNESSES};
 pub use volume::{ExternalVolume, Fetch, HostVolume, PersistentVolume, Reservation, SecretVolume, Volume, VolumeMode};
+pub use volume_role::{Retention, RetentionReason, VolumeChange, VolumeRole};

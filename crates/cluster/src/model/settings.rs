@@ -42,6 +42,18 @@ pub struct Settings {
     /// A node whose agent is silent for so long is given up, milliseconds. In the state so that a new leader knows how
     /// fast the agents of the last one look for it.
     pub node_loss_after_ms: u64,
+    /// How long the volumes of removed apps and replaced volumes are kept, in milliseconds. 0 destroys them immediately.
+    #[serde(skip_serializing_if = "is_default_retention")]
+    pub volume_retention_ms: u64,
+}
+
+/// The default for [`Settings::volume_retention_ms`]: seven days.
+const VOLUME_RETENTION_MS: u64 = 7 * 24 * 3_600_000;
+
+/// The default is not written, so that older servers can read the settings.
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+const fn is_default_retention(ms: &u64) -> bool {
+    *ms == VOLUME_RETENTION_MS
 }
 
 /// Service ports unless the operator says otherwise: Marathon's.
@@ -66,6 +78,7 @@ impl Default for Settings {
             unique_services: false,
             wait_for_consul: true,
             node_loss_after_ms: 10_000,
+            volume_retention_ms: VOLUME_RETENTION_MS,
         }
     }
 }

@@ -1,6 +1,6 @@
 //! What is put before a container besides its image: volumes and fetched files (`docs/marathon.md`, Volumes).
 
-use super::{AppId, InstanceId, NodeId};
+use super::{AppId, InstanceId, NodeId, VolumeRole};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -122,4 +122,7 @@ pub struct Reservation {
     /// Nothing has run with it yet: there is no data, and a failed start takes nothing away with it.
     #[serde(default)]
     pub unused: bool,
+    /// What its volumes are kept for.
+    #[serde(default, skip_serializing_if = "VolumeRole::is_active")]
+    pub role: VolumeRole,
 }

@@ -2,7 +2,6 @@
 
 use super::Reason;
 use super::rule::Rule;
-use crate::apply::volume_bytes;
 use crate::capacity::{self, Load, Order};
 use crate::model::{
     App, Ask, Constraint, InstanceId, Moment, Node, NodeId, NodeStatus, Operator, Protocol, Resources, ShunnedNodes,
@@ -78,20 +77,21 @@ impl<'a> Rules<'a> {
         };
         let fixed_ports: Vec<_> = host_ports.iter().filter_map(fixed).collect();
         let mut wanted = spec.run.resources;
-        wanted.disk_bytes = wanted.disk_bytes.saturating_add(volume_bytes(aim));
+        wanted.disk_bytes = wanted.disk_bytes.saturating_add(spec.volume_bytes());
         let mut homes: BTreeMap<NodeId, Vec<InstanceId>> = BTreeMap::new();
-        let free = app.reservations.iter().filter_map(|it| state.reservations.get(it));
-        for reservation in free.filter(|it| it.holder.is_none() && !it.doomed) {
+        for reservation in state.active_volumes(app).filter(|it| it.holder.is_none()) {
             homes.entry(reservation.node.clone()).or_default().push(reservation.id);
         }
         let resident = spec.is_resident();
+        // While a scale-up is paused, a replacement must not get one of the volumes that are still to be created.
+        let n_volumes = app.held.and_then(|it| it.keeps).map_or(spec.instances, |it| it.min(spec.instances));
         let mut rules = Self {
             roles: spec.policy.wanted_roles(),
             asks: spec.run.asks().collect(),
             wanted,
             homes: if resident { homes } else { BTreeMap::new() },
             wanted_at_home: spec.run.resources,
-            fresh: resident.then(|| (spec.instances as usize).saturating_sub(app.reservations.len())),
+            fresh: resident.then(|| (n_volumes as usize).saturating_sub(state.active_volumes(app).count())),
             n_drawn_ports: host_ports.len() - fixed_ports.len(),
             fixed_ports,
             host_ports,

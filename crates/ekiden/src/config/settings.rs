@@ -113,6 +113,7 @@ impl SettingsArgs {
             service_ports,
             unique_services: self.unique_services.unwrap_or(defaults.unique_services),
             wait_for_consul: self.wait_for_consul.unwrap_or(defaults.wait_for_consul),
+            volume_retention_ms: defaults.volume_retention_ms,
             // Set beside these.
             node_loss_after_ms: defaults.node_loss_after_ms,
         }
