@@ -96,6 +96,8 @@ pub(crate) const fn rule(endpoint: Endpoint) -> Access {
         | Endpoint::QueueList
         | Endpoint::Flow
         | Endpoint::DataList
+        | Endpoint::ImportGet
+        | Endpoint::VolumeList
         | Endpoint::PerfReportList
         | Endpoint::ReleaseGet
         | Endpoint::ReleaseList
@@ -129,6 +131,10 @@ pub(crate) const fn rule(endpoint: Endpoint) -> Access {
         | Endpoint::GroupPatch
         | Endpoint::GroupPut
         | Endpoint::GroupRestore
+        | Endpoint::ImportCancel
+        | Endpoint::ImportStart
+        | Endpoint::VolumeRemove
+        | Endpoint::VolumeRestore
         | Endpoint::LockAdd
         | Endpoint::LockDelete
         | Endpoint::Plan

@@ -160,6 +160,12 @@ codes! {
     NoEnvironment = "E0219",
     /// A group cannot be this environment.
     NoSuchEnvironment = "E0220",
+    /// No such persistent volume.
+    NoVolume = "E0221",
+    /// The volumes cannot be changed in their current state.
+    VolumeConflict = "E0222",
+    /// The app cannot load the snapshot.
+    NotImportable = "E0223",
     /// Deployments under way hold the app.
     Locked = "E0301",
     /// Somebody else has locked it.

@@ -6,8 +6,8 @@ use crate::error::Error;
 use crate::handlers::{about, audit};
 use crate::handlers::{
     apps, breaker, cluster, cordons, data, deploy, deployments, environments, events, exec, explain, groups,
-    happenings, live, locks, logging, logins, logs, members, orphans, perf, plan, pods, queue, rebalance, releases,
-    run_policies, secrets, stats, subscriptions, summaries, tasks, tokens, updates, versions,
+    happenings, imports, live, locks, logging, logins, logs, members, orphans, perf, plan, pods, queue, rebalance,
+    releases, run_policies, secrets, stats, subscriptions, summaries, tasks, tokens, updates, versions, volumes,
 };
 use crate::request::Request;
 use crate::routes::Endpoint;
@@ -63,6 +63,12 @@ pub(crate) async fn dispatch<C: ControlPlane>(
         Endpoint::DataList => data::list(api, request).await,
         Endpoint::DataRemove => data::remove(api, request).await,
         Endpoint::DataTake => data::take(api, request).await,
+        Endpoint::ImportCancel => imports::cancel(api, request).await,
+        Endpoint::ImportGet => imports::get(api, request).await,
+        Endpoint::ImportStart => imports::start(api, request).await,
+        Endpoint::VolumeList => volumes::list(api, request).await,
+        Endpoint::VolumeRemove => volumes::remove(api, request).await,
+        Endpoint::VolumeRestore => volumes::restore(api, request).await,
         Endpoint::Flow => releases::flow(api, request).await,
         Endpoint::PerfReportAdd => perf::add(api, request).await,
         Endpoint::PerfReportList => perf::list(api, request).await,

@@ -27,6 +27,9 @@ pub enum Error {
     /// One argument is wrong.
     #[error("{0}")]
     Argument(String),
+    /// An app cannot load a snapshot.
+    #[error("{0}")]
+    NotImportable(String),
     /// The request makes no sense.
     #[error("{0}")]
     Bad(String),
@@ -178,6 +181,8 @@ pub enum Missing {
     Lock,
     /// A container that no assignment covers.
     Orphan,
+    /// A persistent volume.
+    Volume,
     /// Something else.
     Other,
 }
@@ -207,7 +212,7 @@ impl Error {
                 let message = if problems.is_misshapen() { "Invalid JSON" } else { "Object is not valid" };
                 detailed(StatusCode::UNPROCESSABLE_ENTITY, message, Details::List(problems.details()))
             }
-            Self::Argument(_) => plain(StatusCode::UNPROCESSABLE_ENTITY),
+            Self::Argument(_) | Self::NotImportable(_) => plain(StatusCode::UNPROCESSABLE_ENTITY),
             Self::Bad(_) | Self::Plain { .. } => plain(StatusCode::BAD_REQUEST),
             Self::NotFound(..) => plain(StatusCode::NOT_FOUND),
             Self::Conflict(_) | Self::Ended { .. } | Self::NotHeld(_) | Self::NotRun(_) | Self::NoData(_) => {
@@ -268,6 +273,7 @@ fn rejection(rejected: &Rejected) -> (StatusCode, ErrorBody) {
         | Rejected::NoRunPolicy { .. }
         | Rejected::NoEnvironment { .. }
         | Rejected::NoMember { .. }
+        | Rejected::NoVolume { .. }
         | Rejected::NoOrphan { .. } => StatusCode::NOT_FOUND,
         Rejected::NoToken => StatusCode::UNAUTHORIZED,
         Rejected::TooManyDeployments { .. }
@@ -312,6 +318,7 @@ fn rejection(rejected: &Rejected) -> (StatusCode, ErrorBody) {
         | Rejected::TooManyMembers
         | Rejected::NotRunning { .. }
         | Rejected::Unadoptable { .. }
+        | Rejected::VolumeConflict(_)
         | Rejected::Nothing => StatusCode::CONFLICT,
     };
     let named = |it: &DeploymentId| LockingDeployment { id: it.to_string(), ..LockingDeployment::default() };

@@ -33,6 +33,7 @@ mod secrets;
 mod seen;
 mod token;
 mod update;
+mod volume_change;
 mod volumes;
 
 pub(crate) use container::privileged;
@@ -55,6 +56,7 @@ pub use run_policy::run_policy;
 pub use secrets::{Setting, secret};
 pub use token::{device, login, session, token};
 pub use update::{Merge, Update, Updates, merge, one_update, scaled, updates};
+pub use volume_change::{ImportRequest, RestoreRequest, import, volume_restore};
 pub(crate) use volumes::{DRIVER, SIZE};
 
 use crate::limits::INSTANCES_MAX;

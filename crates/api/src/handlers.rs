@@ -15,6 +15,7 @@ pub(crate) mod exec;
 pub(crate) mod explain;
 pub(crate) mod groups;
 pub(crate) mod happenings;
+pub(crate) mod imports;
 pub(crate) mod live;
 pub(crate) mod locks;
 pub(crate) mod logging;
@@ -38,11 +39,12 @@ pub(crate) mod tasks;
 pub(crate) mod tokens;
 pub(crate) mod updates;
 pub(crate) mod versions;
+pub(crate) mod volumes;
 
 use crate::error::{Error, json};
 use crate::from_wire::{Problems, Warning};
 use crate::request::Request;
-use crate::{time, v2};
+use crate::{time, to_wire, v2};
 use ::cluster::{AppId, Applied, ClusterId, DeploymentId, PathId, SharedService, State, Version};
 use axum::body::Body;
 use axum::response::Response;
@@ -108,11 +110,15 @@ pub(crate) fn add_location_of(response: &mut Response, request: &Request, path: 
     }
 }
 
-/// These warnings, and one for each service in Consul that two apps have now.
+/// These warnings, one for each service in Consul that two apps have now, and one for each app that starts on new volumes.
 pub(crate) fn with_shared_services(mut warnings: Vec<Warning>, applied: &Applied) -> Vec<Warning> {
     for SharedService { app, service, other } in &applied.shared_services {
         tracing::warn!(%app, service, %other, "two apps are found under one name in Consul");
         let message = format!("is found in Consul as '{service}', as app '{other}' is");
+        warnings.push(Warning { path: app.to_string(), message, is_void: false });
+    }
+    for (app, notice) in &applied.volume_notices {
+        let message = to_wire::volume_notice(app.as_str(), *notice);
         warnings.push(Warning { path: app.to_string(), message, is_void: false });
     }
     warnings

@@ -38,6 +38,7 @@ fn path_parameter(name: &str) -> (&'static str, &'static str) {
         "owner" => ("Whose token it is.", "ci"),
         "member" => ("A member's number.", "2"),
         "lock" => ("A lock's id.", "00e1de40-e1de-8000-8000-000010000000"),
+        "volume" => ("A volume's id.", "00e1de40-e1de-8000-8000-000010000000"),
         "orphan" => ("The instance whose container it is.", "00e1de40-e1de-8000-8000-000010000000"),
         _ => ("A name.", "x"),
     }

@@ -74,6 +74,9 @@ pub enum Endpoint {
     GroupRestore,
     GroupVersionGet,
     GroupVersionList,
+    ImportCancel,
+    ImportGet,
+    ImportStart,
     Info,
     InstanceExec,
     InstanceExplain,
@@ -161,6 +164,9 @@ pub enum Endpoint {
     TokenRevoke,
     UiAsset,
     UiPage,
+    VolumeList,
+    VolumeRemove,
+    VolumeRestore,
 }
 
 const fn route(method: &'static str, path: &'static str, endpoint: Endpoint) -> Route {
@@ -312,6 +318,12 @@ pub const ROUTES: &[Route] = &[
     route("GET", "/v3/data", Endpoint::DataList),
     route("POST", "/v3/data", Endpoint::DataTake),
     route("DELETE", "/v3/data/{id}", Endpoint::DataRemove),
+    route("GET", "/v3/imports/{id}", Endpoint::ImportGet),
+    route("POST", "/v3/imports/{id}", Endpoint::ImportStart),
+    route("DELETE", "/v3/imports/{id}", Endpoint::ImportCancel),
+    route("GET", "/v3/volumes", Endpoint::VolumeList),
+    route("POST", "/v3/volumes/restore", Endpoint::VolumeRestore),
+    route("DELETE", "/v3/volumes/{volume}", Endpoint::VolumeRemove),
     route("GET", "/v3/releases", Endpoint::ReleaseList),
     route("GET", "/v3/releases/{id}", Endpoint::ReleaseGet),
     route("PUT", "/v3/releases/{id}", Endpoint::ReleasePut),

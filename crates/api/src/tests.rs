@@ -48,5 +48,6 @@ mod subscriptions;
 mod summaries;
 mod tasks;
 mod ui;
+mod volumes;
 mod waiting;
 mod world;

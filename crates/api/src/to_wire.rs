@@ -22,6 +22,7 @@ mod secret;
 mod stats;
 mod summary;
 mod task;
+mod volume;
 
 pub use app::{Embed, app, app_info, app_map, artifact, beside, health_check};
 pub use data::data;
@@ -46,3 +47,4 @@ pub use secret::{secret_versions, secrets};
 pub use stats::task_stats;
 pub use summary::{app_status, image, summary};
 pub use task::{counts, instance_id, is_listed, parse_task_id, task, task_failure, task_id, task_state};
+pub use volume::{import, volume, volume_notice};

@@ -27,6 +27,7 @@ mod secret;
 mod token;
 mod usage;
 mod version;
+mod volume;
 
 pub use app::{AppInstances, AppStatus, AppSummary, AppSummaryList, ShortFailure};
 pub use breaker::{Breaker, GivenUp};
@@ -55,3 +56,4 @@ pub use secret::{Secret, SecretList, SecretRequest, SecretUser, SecretVersion};
 pub use token::{Audit, AuditEntry, Token, TokenList, TokenRequest};
 pub use usage::{InstanceUsage, Usage, UsageNotice, Used};
 pub use version::{Rollback, RollbackRequest, VersionInfo, VersionList};
+pub use volume::{Import, ImportRequest, StoredVolume, VolumeList, VolumeRestore, VolumeRestoreRequest};

@@ -130,10 +130,16 @@ struct Place {
 
 /// Where the data are that are wanted. An instance without a volume of its own has what the others have.
 fn place(state: &State, app: &Arc<App>, wish: &DataWish) -> Result<Place, Error> {
+    if app.running_import().is_some() {
+        let id = &app.id;
+        return Err(Error::NoData(format!(
+            "an import into {id} is in progress; wait for it, or run `ekiden data cancel {id}`"
+        )));
+    }
     let runs = |it: &&Arc<Instance>| it.condition == Condition::Running;
     let named = wish.instance.as_deref().map(|it| find_instance(state, app, it)).transpose()?;
     let is_meant = |id: Option<InstanceId>| named.is_none_or(|it| Some(it) == id);
-    let kept = state.reservations().filter(|it| it.app == app.id && !it.doomed && !it.unused);
+    let kept = state.active_volumes(app).filter(|it| !it.unused);
     let kept = kept.filter(|it| is_meant(it.holder)).map(|it| Place {
         node: it.node.clone(),
         instance: it.holder.and_then(|it| state.instance(it)).filter(runs).map(|it| it.id),

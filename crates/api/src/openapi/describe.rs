@@ -14,7 +14,8 @@ const PARTIAL: Parameter =
     flag("partialUpdate", "Whether fields that are not given stay as they are; they do unless it is false.");
 const SCALE: Parameter =
     flag("scale", "Whether the app shall have fewer instances from now on; those killed are replaced otherwise.");
-const WIPE: Parameter = flag("wipe", "Accepted, for there is nothing to wipe; not together with `scale`.");
+const WIPE: Parameter =
+    flag("wipe", "Whether the persistent volumes of the instances are destroyed; not together with `scale`.");
 const EMBED: Parameter = words(
     "embed",
     "What is printed beside the definition.",
@@ -396,6 +397,27 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
             .reads(Schema::of::<v3::DataRequest>())
             .answers(202, "It is being made.", Schema::of::<v3::DataSnapshot>())
             .fails(&[404, 409]),
+        It::ImportCancel => does("Cancels the running import and returns the app to its previous volumes")
+            .answers(200, "The cancelled import.", Schema::of::<v3::Import>())
+            .fails(&[404, 409]),
+        It::ImportGet => does("Shows the latest import of an app")
+            .answers(200, "The import.", Schema::of::<v3::Import>())
+            .fails(&[404]),
+        It::ImportStart => does("Validates a snapshot and starts to load it into new volumes of an app")
+            .reads(Schema::of::<v3::ImportRequest>())
+            .answers(202, "The import has started.", Schema::of::<v3::Import>())
+            .fails(&[404, 409]),
+        It::VolumeList => does("Lists persistent volumes, including unused and retained ones")
+            .query(&[text("app", "Only volumes of this app or group."), text("node", "Only volumes on this node.")])
+            .answers(200, "The volumes.", Schema::of::<v3::VolumeList>())
+            .fails(&[422]),
+        It::VolumeRemove => does("Destroys a retained or unused volume")
+            .answers_empty(204, "The volume's node deletes it as soon as no container uses it.")
+            .fails(&[404, 405, 409]),
+        It::VolumeRestore => does("Gives retained or unused volumes to an app, and re-creates the app if it was removed")
+            .reads(Schema::of::<v3::VolumeRestoreRequest>())
+            .answers(200, "The volumes are restored.", Schema::of::<v3::VolumeRestore>())
+            .fails(&[403, 404, 409]),
         It::PerfReportAdd => does("Keeps what a comparison has shown of an app's build")
             .reads(Schema::of::<v3::PerfReportRequest>())
             .answers(201, "It is kept.", Schema::of::<v3::PerfReport>()),

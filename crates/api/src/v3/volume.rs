@@ -1,0 +1,123 @@
+//! Persistent volumes and imports.
+
+use crate::v2::Number;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// Response of `GET /v3/volumes`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct VolumeList {
+    /// The volumes, sorted by app and then by age.
+    pub volumes: Vec<StoredVolume>,
+    /// How long the volumes of a removed app are retained. If it is 0, they are destroyed with the app.
+    pub retention_seconds: u64,
+}
+
+/// The persistent data of one instance.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StoredVolume {
+    /// Its id.
+    pub id: String,
+    /// The app that it belongs or belonged to.
+    pub app: String,
+    /// The node that stores it.
+    pub node: String,
+    /// Where it is mounted in the container.
+    pub paths: Vec<String>,
+    /// Its declared size in MiB.
+    pub size: Number,
+    /// `in-use`, `unused`, `importing`, `fallback`, `retained` or `destroying`.
+    pub status: String,
+    /// The instance that holds it, which may be stopping.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub instance: Option<String>,
+    /// Whether that instance is running and passes its health checks.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub healthy: bool,
+    /// Why it is retained: `app-removed`, `replaced` or `import-failed`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+    /// When it was retained.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retained_at: Option<String>,
+    /// When it is destroyed, unless it is restored before.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires_at: Option<String>,
+}
+
+/// Body of `POST /v3/volumes/restore`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(example = VolumeRestoreRequest {
+    volumes: vec!["00e1de40-e1de-8000-8000-000010000000".to_owned()],
+    ..VolumeRestoreRequest::default()
+})]
+pub struct VolumeRestoreRequest {
+    /// The ids of retained or unused volumes.
+    pub volumes: Vec<String>,
+    /// The app that gets them. The default is the app that they belonged to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<String>,
+    /// The app's current volumes that they replace. Needed only if there is more than one possibility.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub replace: Vec<String>,
+}
+
+/// Response of `POST /v3/volumes/restore`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct VolumeRestore {
+    /// The app that has the volumes now.
+    pub app: String,
+    /// The restored volumes.
+    pub volumes: Vec<String>,
+    /// The volumes that they replaced, which are now retained.
+    pub replaced: Vec<String>,
+    /// The deployment that re-creates the app, if it had been removed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deployment_id: Option<String>,
+}
+
+/// Body of `POST /v3/imports/{id}`. Set exactly one field.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(example = ImportRequest { snapshot: Some("/staging-db".to_owned()), ..ImportRequest::default() })]
+pub struct ImportRequest {
+    /// The snapshot to load: `/staging-db` for the latest, or `/staging-db@2026-12-24T13:05:00.000Z`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub snapshot: Option<String>,
+    /// Load the snapshot that was last imported, or else the one that the app's definition names.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reset: bool,
+    /// Give the app empty volumes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub empty: bool,
+}
+
+/// The latest import of an app.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Import {
+    /// Its id.
+    pub id: String,
+    /// The app.
+    pub app: String,
+    /// The snapshot that it loads. Absent if the app gets empty volumes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub snapshot: Option<String>,
+    /// `running`, `succeeded`, `failed` or `cancelled`.
+    pub status: String,
+    /// What a running import is doing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub progress: Option<String>,
+    /// Whether the import waits because the app is stopped, or is a job that is not running.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub waits_for_start: bool,
+    /// Why it failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+    /// When it started.
+    pub started_at: String,
+    /// The volumes that the app used before.
+    pub previous_volumes: Vec<String>,
+}
