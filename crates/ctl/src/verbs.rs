@@ -60,6 +60,7 @@ mod unlock;
 mod unpin;
 mod validate;
 mod version;
+mod volume;
 mod whoami;
 
 use crate::error::Result;
@@ -163,6 +164,9 @@ pub enum Verb {
     /// Data of apps: taken, kept, and given to others
     #[command(subcommand)]
     Data(data::Data),
+    /// List, restore and remove persistent volumes
+    #[command(subcommand)]
+    Volume(volume::Volume),
     /// Releases: what builds have made, under names
     #[command(subcommand)]
     Release(release::Release),
@@ -256,6 +260,7 @@ pub(crate) async fn run(verb: &Verb, program: &clap::Command, session: &mut Sess
         Verb::Snapshot(it) => it.run(session).await,
         Verb::Policy(it) => it.run(session).await,
         Verb::Data(it) => it.run(session).await,
+        Verb::Volume(it) => it.run(session).await,
         Verb::Release(it) => it.run(session).await,
         Verb::Promote(it) => it.run(session).await,
         Verb::Flow(it) => it.run(session).await,

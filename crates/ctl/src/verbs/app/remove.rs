@@ -5,18 +5,21 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
 use crate::verbs::change::{self, Accepted, Wait};
+use crate::verbs::volume::notice::DestroyData;
 use api::v2::DeploymentResult;
 use clap::Args;
 
-/// Remove an app and all its instances; deployments of it that are under way end.
+/// Remove an app and all its instances, and end its running deployments. Its volumes are retained.
 #[derive(Clone, Debug, Args)]
 pub struct Remove {
     /// The app, such as /demo/web
     #[arg(value_parser = text::id)]
-    id: String,
+    pub(in crate::verbs) id: String,
     /// Accepted for compatibility: removing always takes over
     #[arg(long, hide = true)]
     force: bool,
+    #[command(flatten)]
+    data: DestroyData,
     #[command(flatten)]
     wait: Wait,
 }
@@ -24,8 +27,10 @@ pub struct Remove {
 impl Remove {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let id = text::app_id(&self.id);
+        self.data.announce(session, &id).await?;
         session.confirm(&format!("Remove {id} and all its instances?"))?;
         let (result, _) = session.ask::<DeploymentResult>(Request::delete(super::path(&self.id))).await?;
+        self.data.apply(session, &id).await?;
         change::finish(session, vec![Accepted::new(id, result, "removed")], &self.wait).await
     }
 }

@@ -11,7 +11,7 @@ use clap::Args;
 pub struct Scale {
     /// The app, such as /demo/web
     #[arg(value_parser = text::id)]
-    id: String,
+    pub(in crate::verbs) id: String,
     /// How many instances shall run
     #[arg(value_parser = text::instances, allow_negative_numbers = true)]
     instances: u32,

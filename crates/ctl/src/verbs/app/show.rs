@@ -6,9 +6,9 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::Card;
 use crate::text;
-use crate::verbs::{history, status, task};
+use crate::verbs::{history, status, task, volume};
 use api::v2::AppInfo;
-use api::v3::{AppSummary, VersionInfo, VersionList};
+use api::v3::{AppSummary, Import, VersionInfo, VersionList};
 use clap::Args;
 
 /// Show one app, its instances and its last failure.
@@ -16,7 +16,7 @@ use clap::Args;
 pub struct Show {
     /// The app, such as /demo/web
     #[arg(value_parser = text::id)]
-    id: String,
+    pub(in crate::verbs) id: String,
     /// Print the definition of this version instead
     #[arg(long, alias = "app-version", value_name = "VERSION")]
     version: Option<String>,
@@ -35,16 +35,32 @@ impl Show {
         let (summary, _) = status::summary(session, &self.id).await?;
         let versions = Request::get(format!("/v3/apps{}/versions", text::app_id(&self.id)));
         let versions = session.ask_if_there::<VersionList>(versions).await?.map(|it| it.0.versions);
-        let card = card(session, &info, &summary, &versions.unwrap_or_default());
+        let mut card = card(session, &info, &summary, &versions.unwrap_or_default());
+        let import = Request::get(format!("/v3/imports{}", info.app.id));
+        if info.app.residency.is_some()
+            && let Some((import, _)) = session.ask_if_there::<Import>(import).await?
+        {
+            card.field("last import", describe_import(session, &import));
+        }
         session.card(&card)?;
-        let tasks = info.tasks.unwrap_or_default();
-        if tasks.is_empty() || !session.is_for_people() {
+        if !session.is_for_people() {
             return Ok(());
         }
-        session.data("\n")?;
-        let table = task::table(session, &tasks);
-        session.table(&table, "")
+        // Older servers do not list volumes, and the rest is useful without them.
+        let volumes = volume::fetch(session, &info.app.id).await.unwrap_or_default().volumes;
+        let tables = [task::table(session, &info.tasks.unwrap_or_default()), volume::table(session, &volumes)];
+        for table in tables.iter().filter(|it| !it.is_empty()) {
+            session.data("\n")?;
+            session.table(table, "")?;
+        }
+        Ok(())
     }
+}
+
+fn describe_import(session: &Session<'_>, import: &Import) -> String {
+    let data = import.snapshot.as_deref().unwrap_or("empty volume");
+    let detail = import.error.as_ref().or(import.progress.as_ref()).map(|it| format!(": {it}")).unwrap_or_default();
+    format!("{data}, started {} ago, {}{detail}", session.age(&import.started_at), import.status)
 }
 
 fn card(session: &Session<'_>, info: &AppInfo, summary: &AppSummary, versions: &[VersionInfo]) -> Card {

@@ -4,6 +4,7 @@ use crate::error::Result;
 use crate::session::Session;
 use crate::text;
 use crate::verbs::change::Wait;
+use crate::verbs::volume::notice;
 use clap::Args;
 
 /// End an environment: its apps, their volumes, its secrets, locks and run policies are removed.
@@ -19,6 +20,7 @@ pub struct Remove {
 impl Remove {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let path = text::app_id(&self.id);
+        notice::environment(session, &path).await;
         session.confirm(&format!("Remove {path} and all that is in it, with its data?"))?;
         super::end(session, &path, &self.wait).await
     }

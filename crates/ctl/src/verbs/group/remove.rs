@@ -6,6 +6,7 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
 use crate::verbs::change::{self, Accepted, Wait};
+use crate::verbs::volume::notice::DestroyData;
 use api::v2::DeploymentResult;
 use clap::Args;
 
@@ -23,6 +24,8 @@ pub struct Remove {
     #[arg(long)]
     force: bool,
     #[command(flatten)]
+    data: DestroyData,
+    #[command(flatten)]
     wait: Wait,
 }
 
@@ -31,9 +34,11 @@ impl Remove {
         let (id, path) = (text::app_id(&self.id), super::path(&self.id));
         let request = EMBEDDED.into_iter().fold(Request::get(&path), |request, it| request.with("embed", it));
         let (info, _) = session.ask::<Info>(request).await?;
+        self.data.announce(session, &id).await?;
         session.confirm_removal(&format!("Remove {id}"), &info.members(), self.removes)?;
         let request = Request::delete(path).with_flag("force", self.force);
         let (result, _) = session.ask::<DeploymentResult>(request).await?;
+        self.data.apply(session, &id).await?;
         change::finish(session, vec![Accepted::new(id, result, "removed")], &self.wait).await
     }
 }

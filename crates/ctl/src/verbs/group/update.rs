@@ -8,6 +8,7 @@ use crate::table::{Cell, Table};
 use crate::text;
 use crate::verbs::app;
 use crate::verbs::change::{self, Accepted, Wait};
+use crate::verbs::volume::notice;
 use api::v2::{DeploymentResult, DeploymentStep};
 use clap::Args;
 use serde::Deserialize;
@@ -72,7 +73,9 @@ impl Update {
             let (steps, _) = session.ask::<Steps>(rehearsal).await.map_err(blame)?;
             let removed = removed(&steps);
             if self.removes.is_some() || !removed.is_empty() {
-                let what = format!("Update {}", text::app_id(&self.id));
+                let group = text::app_id(&self.id);
+                notice::removal(session, &group, |app| removed.iter().any(|it| it == app)).await;
+                let what = format!("Update {group}");
                 session.confirm_removal(&what, &removed, self.removes)?;
             }
         }

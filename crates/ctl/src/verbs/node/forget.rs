@@ -5,6 +5,7 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
 use crate::verbs::change;
+use crate::verbs::volume::notice;
 use clap::Args;
 
 /// Forget a lost node and all that was on it. Its agent is refused until it is invited again, and its containers are
@@ -18,6 +19,7 @@ pub struct Forget {
 
 impl Forget {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        notice::destruction(session, Request::get("/v3/volumes").with("node", &self.id), |_| true).await;
         session.confirm(&format!("Forget {} and all that was on it?", self.id))?;
         let told = session.tell_empty(Request::delete(super::path(&self.id))).await;
         told.map_err(|err| match err.kind {

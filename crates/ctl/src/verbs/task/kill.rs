@@ -5,6 +5,7 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
 use crate::verbs::change::{self, Accepted, Wait};
+use crate::verbs::volume::notice;
 use api::v2::{DeploymentResult, TaskList};
 use clap::Args;
 
@@ -42,6 +43,9 @@ impl Kill {
                 [] => return Err(super::unknown(typed)),
                 _ => return Err(Error::new(Kind::Usage, format!("`{typed}` may be {} tasks", found.len()))),
             }
+        }
+        if self.wipe {
+            notice::confirm_wipe(session, &ids).await?;
         }
         let request = Request::post("/v2/tasks/delete", serde_json::json!({ "ids": ids }).to_string());
         if !self.scale {

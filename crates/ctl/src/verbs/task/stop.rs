@@ -4,6 +4,7 @@ use crate::error::Result;
 use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
+use crate::verbs::volume::notice;
 use api::v2::{TaskList, TaskSingle};
 use clap::Args;
 use serde_json::json;
@@ -22,6 +23,9 @@ pub struct Stop {
 impl Stop {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let (task, _) = super::find(session, &self.id).await?;
+        if self.wipe {
+            notice::confirm_wipe(session, &[&task.id]).await?;
+        }
         let request = Request::delete(format!("/v2/apps{}/tasks/{}", task.app_id, task.id));
         let (killed, value) = session.ask::<TaskSingle>(request.with_flag("wipe", self.wipe)).await?;
         let value = json!({ "tasks": [value["task"]] });
