@@ -7,9 +7,11 @@
 //! |---|---|
 //! | `machine` | what is planted in the replicated machine and in plans |
 //! | `edits` | states that are not what they should be |
+//! | `volumes` | injected bugs in the handling of persistent volumes |
 
 mod edits;
 mod machine;
+mod volumes;
 
 pub use machine::{apply, by_wall_clock, view};
 
@@ -64,6 +66,12 @@ pub enum Mutant {
     ForgetsHomes,
     /// Agents destroy a volume with the container that had it.
     DestroysVolumes,
+    /// A replacement gets a spare volume instead of the volume of the instance that it replaces.
+    TakesSpareVolume,
+    /// Removing an app destroys its volumes without the retention time.
+    SkipsRetention,
+    /// A failed import destroys the app's old volumes.
+    DropsFallbackVolumes,
     /// Plans do not wait for new instances to be ready, and nobody checks that again.
     IgnoresReadiness,
     /// Delays and deadlines are counted by the latest time that any leader's wall clock ever showed.
@@ -199,6 +207,9 @@ impl Mutant {
         (Self::PlacesFreedOnStop, &["residents"], 2),
         (Self::ForgetsHomes, &["residents", "capacity"], 1),
         (Self::DestroysVolumes, &["residents"], 1),
+        (Self::TakesSpareVolume, &["volumes"], 3),
+        (Self::SkipsRetention, &["residents"], 6),
+        (Self::DropsFallbackVolumes, &["volumes"], 1),
         (Self::IgnoresReadiness, &["pace"], 1),
         (Self::CountsByWallClocks, &["monotony", "progress"], 1),
         (Self::SendsWithoutBound, &["bounds"], 15),

@@ -72,6 +72,7 @@ impl Check for Durability {
                     Command::RollBack { .. }
                     | Command::Cancel { .. }
                     | Command::Kill { .. }
+                    | Command::ChangeVolumes { .. }
                     | Command::PutGroup { .. }
                     | Command::ScaleGroup { .. }
                     | Command::RestoreGroup { .. }

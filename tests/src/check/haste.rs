@@ -40,6 +40,10 @@ impl Check for Haste {
         let is_held = |state: &State, app: &AppId| state.app(app).is_some_and(|it| it.held.is_some());
         self.failures.retain(|app, _| !is_held(&taken.before, app) || is_held(&taken.after, app));
         match &taken.entry.command {
+            // A failed import resets the backoff of its app.
+            _ if taken.result.iter().flat_map(|it| &it.events).any(|it| matches!(it, Event::BackoffReset { .. })) => {
+                self.begin_anew(taken);
+            }
             Command::Report { observations, .. } => observations.iter().for_each(|it| self.note(taken, it.instance)),
             Command::Execute { .. } => {
                 let (mut launched, mut stopped) = (BTreeSet::new(), Vec::new());

@@ -27,6 +27,7 @@ mod residents;
 mod restraint;
 mod rules;
 mod uniqueness;
+mod volumes;
 mod words;
 
 pub(crate) use linearizability::seen;
@@ -292,6 +293,7 @@ impl Checks {
             Box::<identity::Identity>::default(),
             Box::<honesty::Honesty>::default(),
             Box::<residents::Residents>::default(),
+            Box::<volumes::Volumes>::default(),
             Box::<evidence::Evidence>::default(),
             Box::<progress::Progress>::default(),
             Box::<words::Words>::default(),

@@ -195,9 +195,10 @@ fn takes(state: &State, engines: &[(NodeId, Engine)], node: &Node, app: &App) ->
     let kept: Vec<_> = state.reservations().filter(|it| it.node == *node.id()).collect();
     left.disk_bytes = left.disk_bytes.saturating_sub(kept.iter().map(|it| it.disk_bytes).sum());
     let Resources { cpu_milli, memory_bytes, mut disk_bytes } = spec.run.resources;
-    let comes_home = is_resident(spec) && kept.iter().any(|it| it.app == app.id && it.holder.is_none() && !it.doomed);
+    let comes_home =
+        is_resident(spec) && kept.iter().any(|it| it.app == app.id && it.holder.is_none() && it.is_active());
     if is_resident(spec) && !comes_home {
-        let own = state.reservations().filter(|it| it.app == app.id && !it.doomed).count();
+        let own = state.reservations().filter(|it| it.app == app.id && it.is_active()).count();
         if own >= spec.instances as usize {
             return false;
         }

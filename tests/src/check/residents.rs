@@ -1,9 +1,11 @@
 //! Residents: data stays where it is, has one user at a time, and goes only where somebody ordered that.
 
-use super::{Check, Did, Fact, aim, home, is_resident};
+use super::{Check, Did, Fact, aim, home, is_resident, volumes};
 use crate::sim::docker::{Engine, Phase};
 use crate::sim::machine::Taken;
-use cluster::{AppId, Command, Condition, EndKind, Event, Instance, InstanceId, NodeId, NodeStatus, State};
+use cluster::{
+    AppId, Command, Condition, EndKind, Event, Instance, InstanceId, NodeId, NodeStatus, State, VolumeChange,
+};
 use std::collections::BTreeMap;
 
 /// Every reservation there ever was.
@@ -17,9 +19,10 @@ struct Reservation {
     node: NodeId,
     /// Who has it by the books: from its launch until its container is confirmed removed.
     holder: Option<InstanceId>,
-    /// Somebody ordered that its data go: by a kill that says so, or with the app. Or there never was any: its first
-    /// container could not be started.
+    /// Its data may be destroyed: a user ordered it, its retention time is over, or no container ever started with it.
     given_up: bool,
+    /// Since when it belongs to no app, in cluster time.
+    retained_at: Option<u64>,
     /// A start failed before anything had run with it: it may go, and need not.
     unused: bool,
     made: bool,
@@ -27,6 +30,22 @@ struct Reservation {
     forgotten: bool,
     /// A container has run with it.
     ran: bool,
+}
+
+impl Reservation {
+    fn new(app: &AppId, node: &NodeId, holder: Option<InstanceId>) -> Self {
+        Self {
+            app: app.clone(),
+            node: node.clone(),
+            holder,
+            given_up: false,
+            retained_at: None,
+            unused: false,
+            made: false,
+            forgotten: false,
+            ran: false,
+        }
+    }
 }
 
 impl Check for Residents {
@@ -63,6 +82,9 @@ impl Residents {
         for reservation in wiped.iter().filter_map(|it| taken.before.instance(*it)?.reservation) {
             self.reservations.entry(reservation).and_modify(|it| it.given_up = true);
         }
+        if let Command::ChangeVolumes { change: VolumeChange::Remove { volume } } = &taken.entry.command {
+            self.reservations.entry(*volume).and_modify(|it| it.given_up = true);
+        }
         for event in &applied.events {
             if let Event::InstanceChanged { instance } = event
                 && matches!(&instance.condition, Condition::Ended(it) if it.kind == EndKind::NotStarted)
@@ -70,7 +92,9 @@ impl Residents {
             {
                 it.unused |= !it.ran;
             }
-            if let Event::AppRemoved { app } = event {
+            if let Event::AppRemoved { app } = event
+                && taken.before.level() < volumes::LEVEL
+            {
                 self.reservations.values_mut().filter(|it| it.app == *app).for_each(|it| it.given_up = true);
             }
         }
@@ -85,14 +109,26 @@ impl Residents {
                 }
                 Ok(())
             }
-            Event::ReservationChanged { reservation } => match self.reservations.get_mut(&reservation.id) {
-                Some(it) if it.given_up || it.unused => {
-                    it.given_up = true;
-                    Ok(())
-                }
-                _ => Err(format!("reservation {} is to go, and nobody had ordered it", reservation.id)),
-            },
+            Event::ReservationChanged { reservation } => self.changed(&taken.after, reservation),
             _ => Ok(()),
+        }
+    }
+
+    fn changed(&mut self, state: &State, now: &cluster::Reservation) -> Result<(), String> {
+        // An import creates its volumes before it launches instances.
+        let it = self.reservations.entry(now.id).or_insert_with(|| Reservation::new(&now.app, &now.node, None));
+        let moment = state.moment().0;
+        if !now.doomed {
+            it.retained_at = now.retention().map(|_| moment);
+            return Ok(());
+        }
+        let has_expired = it.retained_at.is_some_and(|at| at + state.settings().volume_retention_ms <= moment);
+        let is_empty = it.unused || (!it.ran && it.holder.is_none());
+        it.given_up |= is_empty || has_expired;
+        if it.given_up {
+            Ok(())
+        } else {
+            Err(format!("volume {} is to be destroyed without an order or expiry", now.id))
         }
     }
 
@@ -104,30 +140,21 @@ impl Residents {
             return if stays { Err(format!("resident {id} was launched without a place")) } else { Ok(()) };
         };
         let own = self.reservations.values().filter(|it| it.app == instance.app && !it.given_up).count();
+        // With spare and retained volumes, the `volumes` checker judges which one an instance gets.
+        let counts_all = before.level() < volumes::LEVEL;
         match self.reservations.get_mut(&reservation) {
-            None if own >= wanted.instances as usize => {
+            None if counts_all && own >= wanted.instances as usize => {
                 return Err(format!("{id} begins anew, and the data of {own} instances of {} is kept", instance.app));
             }
             None => {
-                let (app, node) = (instance.app.clone(), instance.node.clone());
-                let new = Reservation {
-                    app,
-                    node,
-                    holder: Some(id),
-                    given_up: false,
-                    unused: false,
-                    made: false,
-                    forgotten: false,
-                    ran: false,
-                };
-                self.reservations.insert(reservation, new);
+                self.reservations.insert(reservation, Reservation::new(&instance.app, &instance.node, Some(id)));
             }
             Some(it) => {
                 if it.app != instance.app || home(&it.node) != home(&instance.node) {
                     return Err(format!("{id} was placed on {}, its data is on {}", instance.node, it.node));
                 }
-                if it.given_up {
-                    return Err(format!("{id} was launched on {reservation}, which is to go"));
+                if it.given_up || it.retained_at.is_some() {
+                    return Err(format!("{id} was launched on {reservation}, which is retained or to be destroyed"));
                 }
                 if let Some(holder) = it.holder.replace(id) {
                     return Err(format!("{id} was launched on {reservation}, which {holder} has"));
@@ -185,6 +212,9 @@ impl Residents {
             let Some((_, engine)) = engine.filter(|it| is_ready(&it.0)) else { continue };
             let on_disk = engine.volumes.contains(id);
             let in_books = state.reservation(*id).is_some();
+            if !it.given_up && it.retained_at.is_some() {
+                return Err(format!("{}: volume {id} is retained and has not expired", it.node));
+            }
             if it.given_up && (on_disk || in_books) {
                 return Err(format!("{}: volume {id} was to be destroyed and is still there", it.node));
             }

@@ -4,7 +4,7 @@ use super::edits::{
     allowing, careless, edit, hasty, impatient, insatiable, keys_of, open, restless, roomy, trusting, values,
     with_closures, with_own_limits, with_pauses, with_turns,
 };
-use super::{BROKEN_MEMBER, MEMBER, Mutant, PLANTED};
+use super::{BROKEN_MEMBER, MEMBER, Mutant, PLANTED, volumes};
 use crate::sim::EPOCH;
 use cluster::{Applied, Command, Entry, Expect, Moment, Principal, Rejected, State, Step, Timestamp};
 
@@ -100,6 +100,9 @@ pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
             });
             res
         }
+        Some(Mutant::TakesSpareVolume) => volumes::prefer_spare_volumes(state, entry),
+        Some(Mutant::SkipsRetention) => volumes::skip_retention(state, entry),
+        Some(Mutant::DropsFallbackVolumes) => volumes::drop_fallback_volumes(state, entry),
         Some(Mutant::ForgetsHomes) => {
             let res = state.apply(entry);
             *state = edit(state, |json| {

@@ -2,11 +2,12 @@
 
 use super::rng::Rng;
 use cluster::apply::{DEADLINE_LABEL, ROLLBACK_LABEL};
+use cluster::level::LEVEL;
 use cluster::testing;
 use cluster::{
-    AppId, AppSpec, CheckPort, Command, Constraint, Expect, GroupUpdate, HealthCheck, HealthKind, KillSelection,
+    App, AppId, AppSpec, CheckPort, Command, Constraint, Expect, GroupUpdate, HealthCheck, HealthKind, KillSelection,
     LockTerms, Once, Operator, Order, PathId, PersistentVolume, PortSpec, Protocol, ReadinessCheck, Resources, Scaling,
-    State, Sum, Terms, Unreachable, UpgradeStrategy, Volume, VolumeMode, WantedHostPort,
+    State, Sum, Terms, Unreachable, UpgradeStrategy, Volume, VolumeChange, VolumeMode, WantedHostPort,
 };
 use std::collections::BTreeMap;
 
@@ -46,6 +47,9 @@ pub fn wish(state: &State, rng: &mut Rng) -> Command {
         return put(apps, force, rng);
     }
     let app = *rng.pick(&apps);
+    if state.level() >= LEVEL && app.current.spec.is_resident() && rng.chance(250) {
+        return Command::ChangeVolumes { change: volume_change(state, app, rng) };
+    }
     let put = |spec: AppSpec, expect| Command::PutApps { apps: vec![(spec, expect)], force };
     let current = || app.current.spec.clone();
     match rng.below(100) {
@@ -88,6 +92,24 @@ pub fn wish(state: &State, rng: &mut Rng) -> Command {
             Command::Kill { instances, scale, force, wipe: rng.chance(200) }
         }
     }
+}
+
+/// Starts or cancels an import, or restores or removes any volume.
+fn volume_change(state: &State, app: &App, rng: &mut Rng) -> VolumeChange {
+    let inactive: Vec<_> = state.reservations().filter(|it| !it.is_active()).collect();
+    if inactive.is_empty() || rng.chance(400) {
+        return match app.running_import() {
+            Some(_) => VolumeChange::CancelImport { app: app.id.clone() },
+            None => VolumeChange::Import { app: app.id.clone(), source: None },
+        };
+    }
+    let volume = *rng.pick(&inactive);
+    if rng.chance(300) {
+        return VolumeChange::Remove { volume: volume.id };
+    }
+    let current = state.app(&volume.app).and_then(|it| state.active_volumes(it).next());
+    let replace = current.map(|it| it.id).into_iter().collect();
+    VolumeChange::Restore { volumes: vec![volume.id], app: volume.app.clone(), replace }
 }
 
 /// Puts apps, or orders them under a name.

@@ -315,6 +315,8 @@ impl Options {
             }
             Mutant::RisesAlone => (self.n_members, self.crash_ms, self.first_level) = (3, 8_000, LEVEL - 1),
             Mutant::WritesAhead => (self.operator_ms, self.first_level) = (4_000, MEMBERS),
+            Mutant::TakesSpareVolume => (self.think_ms, self.container_ms) = (1_000, 2_000),
+            Mutant::DropsFallbackVolumes => (self.think_ms, self.start_fails) = (500, 300),
             Mutant::OldWishesWin => self.consul = true,
             Mutant::NeverFails => self.node_gone = false,
             _ => {}

@@ -53,6 +53,8 @@ impl World {
             let settings = Settings {
                 min_live_ms: self.options.min_live_ms,
                 node_loss_after_ms: self.options.loss_after_ms,
+                // Short enough that volumes expire during a run.
+                volume_retention_ms: 20_000,
                 ..Settings::default()
             };
             // As if it were no business of the leader's how fast agents are.
