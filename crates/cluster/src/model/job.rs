@@ -81,7 +81,11 @@ impl Schedule {
                 (TIME_ZONE_LABEL, format!("there is no time zone '{name}'; they are called such as 'Europe/Berlin'"))
             })?,
         };
-        let parser = CronParser::builder().seconds(Seconds::Optional).year(Year::Disallowed).build();
+        // As in Vixie cron, a day has to match both day fields if either of them starts with `*`, and one of them otherwise.
+        let fields: Vec<&str> = text.split_whitespace().collect();
+        let both_days = matches!(fields[..], [.., day, _, weekday] if day.starts_with('*') || weekday.starts_with('*'));
+        let parser =
+            CronParser::builder().seconds(Seconds::Optional).year(Year::Disallowed).dom_and_dow(both_days).build();
         let wrong = |it: String| {
             let form = "must be 'MINUTE HOUR DAY MONTH WEEKDAY' as in '30 3 * * *', or one such as '@daily'";
             (SCHEDULE_LABEL, format!("{form}: {it}"))
@@ -267,6 +271,9 @@ mod tests {
             ("0 9 * * MON-FRI", "UTC", "2026-12-25T09:00:00Z", "2026-12-28T09:00:00.000Z"),
             ("*/10 * * * * *", "UTC", "2026-12-25T09:00:03.500Z", "2026-12-25T09:00:10.000Z"),
             ("0 0 29 2 *", "UTC", "2026-12-25T09:00:00Z", "2028-02-29T00:00:00.000Z"),
+            ("0 0 */7 * MON", "UTC", "2026-12-25T09:00:00Z", "2027-02-01T00:00:00.000Z"),
+            ("0 0 0 13 * */5", "UTC", "2026-12-25T09:00:00Z", "2027-06-13T00:00:00.000Z"),
+            ("0 0 1,15 * MON", "UTC", "2026-12-25T09:00:00Z", "2026-12-28T00:00:00.000Z"),
             ("@hourly", "UTC", "2026-12-25T09:00:00Z", "2026-12-25T10:00:00.000Z"),
         ] {
             let next_time = schedule(text, zone).unwrap().after(time(after)).unwrap();
