@@ -116,6 +116,7 @@ pub(crate) const fn rule(endpoint: Endpoint) -> Access {
         | Endpoint::AppRollBack
         | Endpoint::AppTaskDelete
         | Endpoint::AppTasksDelete
+        | Endpoint::DataTake
         | Endpoint::Deploy
         | Endpoint::DeploymentCancel
         | Endpoint::DeploymentContinue
@@ -147,7 +148,7 @@ pub(crate) const fn rule(endpoint: Endpoint) -> Access {
         | Endpoint::SecretRemove
         | Endpoint::SecretSet
         | Endpoint::TasksDelete => Of(Role::Deployer),
-        Endpoint::InstanceExec | Endpoint::DataRemove | Endpoint::DataTake => Of(Role::Operator),
+        Endpoint::InstanceExec | Endpoint::DataRemove => Of(Role::Operator),
         Endpoint::PolicyRemove
         | Endpoint::PolicySet
         | Endpoint::TokenAdd

@@ -122,6 +122,10 @@ codes! {
     NotHeld = "E0151",
     /// Another commit has the release of this name.
     ReleaseExists = "E0152",
+    /// A release command cannot run, or has not succeeded.
+    ReleaseCommand = "E0160",
+    /// An app uses a secret of another group.
+    SecretOutOfScope = "E0161",
     /// No such app.
     NoApp = "E0201",
     /// No such deployment.

@@ -8,6 +8,7 @@ use cluster::{AppSpec, AppVersion, Settings, Timestamp};
 use serde_json::{Map, Value};
 
 pub use crate::from_wire::{KNOWN as FIELDS, nearest};
+pub use cluster::{APP_ONLY_PARAMETERS, ReleaseCommand};
 
 /// What `GET` prints beside a definition, and says nothing about how an app shall be.
 pub const BESIDE: &[&str] = &[

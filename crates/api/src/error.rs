@@ -292,6 +292,8 @@ fn rejection(rejected: &Rejected) -> (StatusCode, ErrorBody) {
         | Rejected::KeyTaken { .. }
         | Rejected::ReleaseExists { .. }
         | Rejected::SecretMissing { .. }
+        | Rejected::SecretOutOfScope { .. }
+        | Rejected::ReleaseCommand { .. }
         | Rejected::Barred(_)
         | Rejected::Misnamed(_)
         | Rejected::VolumeTaken { .. } => StatusCode::UNPROCESSABLE_ENTITY,

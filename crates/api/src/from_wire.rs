@@ -60,7 +60,7 @@ pub use volume_change::{ImportRequest, RestoreRequest, import, volume_restore};
 pub(crate) use volumes::{DRIVER, SIZE};
 
 use crate::limits::INSTANCES_MAX;
-use cluster::{AppId, AppSpec, PathId, RunSpec, Settings};
+use cluster::{AppId, AppSpec, PathId, RunSpec, Settings, State};
 use read::Object;
 use serde_json::{Map, Value};
 
@@ -73,7 +73,20 @@ pub fn app(
     definition: &Map<String, Value>,
     settings: &Settings,
 ) -> Result<(AppSpec, Vec<Warning>), Problems> {
-    app_in(&PathId::root(), id, definition, settings)
+    app_in(&PathId::root(), id, definition, settings, &[])
+}
+
+/// Reads an app's definition as [`app`] does. An app in a preview may also use the secrets and snapshots of its base.
+///
+/// # Errors
+/// Everything that is wrong with it.
+pub fn app_in_cluster(
+    id: &AppId,
+    definition: &Map<String, Value>,
+    state: &State,
+) -> Result<(AppSpec, Vec<Warning>), Problems> {
+    let base_ids: Vec<AppId> = state.base_ids(id).collect();
+    app_in(&PathId::root(), id, definition, state.settings(), &base_ids)
 }
 
 /// The same for an app whose definition stands in that of a group: its id may be relative to that.
@@ -82,6 +95,7 @@ fn app_in(
     id: &AppId,
     definition: &Map<String, Value>,
     settings: &Settings,
+    base_ids: &[AppId],
 ) -> Result<(AppSpec, Vec<Warning>), Problems> {
     let mut problems = Problems::default();
     let object = Object::root(definition);
@@ -92,7 +106,7 @@ fn app_in(
 
     let (cmd, args) = command(&mut problems, &object);
     let fetch = fetch::read(&mut problems, &object);
-    let secrets = secrets::named(&mut problems, &object, id);
+    let secrets = secrets::named(&mut problems, &object, id, base_ids);
     let container = container::read(&mut problems, &object, &fetch, &secrets);
     let attachment = ports::read(&mut problems, &object);
     if container.image.is_none() && !container.is_refused {
@@ -128,7 +142,8 @@ fn app_in(
     };
     let spec = AppSpec { id: id.clone(), instances, run: run.into(), policy: policy.into() };
     policy::check_job(&mut problems, &spec);
-    policy::check_data(&mut problems, &spec);
+    policy::check_release(&mut problems, &spec);
+    policy::check_data(&mut problems, &spec, base_ids);
     limits::check_instances(&mut problems, &spec);
     limits::check_definition(&mut problems, &spec);
     refused::check_limits(&mut problems, &object, &spec.run.resources);

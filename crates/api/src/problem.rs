@@ -165,6 +165,8 @@ fn code_of_refusal(rejected: &Rejected) -> Code {
         Rejected::NoSuchEnvironment { .. } => Code::NoSuchEnvironment,
         Rejected::TooManyEnvironments => Code::TooManyEnvironments,
         Rejected::SecretMissing { .. } => Code::SecretMissing,
+        Rejected::SecretOutOfScope { .. } => Code::SecretOutOfScope,
+        Rejected::ReleaseCommand { .. } => Code::ReleaseCommand,
         Rejected::SecretUsed { .. } => Code::SecretUsed,
         Rejected::TooManySecrets => Code::TooManySecrets,
         Rejected::NotYet => Code::NotYet,

@@ -55,5 +55,5 @@ pub use run_policy::{Quota, RunPolicy, RunPolicyList};
 pub use secret::{Secret, SecretList, SecretRequest, SecretUser, SecretVersion};
 pub use token::{Audit, AuditEntry, Token, TokenList, TokenRequest};
 pub use usage::{InstanceUsage, Usage, UsageNotice, Used};
-pub use version::{Rollback, RollbackRequest, VersionInfo, VersionList};
+pub use version::{Rollback, RollbackRequest, RolledBackApp, VersionInfo, VersionList};
 pub use volume::{Import, ImportRequest, StoredVolume, VolumeList, VolumeRestore, VolumeRestoreRequest};

@@ -7,8 +7,10 @@
 use crate::command::{Command, Principal, Refusal, Rejected};
 use crate::event::Event;
 use crate::external::External;
+use crate::level::PROJECT_PREVIEWS;
 use crate::model::{
-    App, AppId, Deployment, DeploymentId, GroupUpdate, InstanceId, PathId, Role, Sum, Token, VolumeChange,
+    App, AppId, Deployment, DeploymentId, GroupUpdate, InstanceId, PathId, Role, SNAPSHOT_COMMAND, Sum, Token,
+    VolumeChange,
 };
 use crate::services::Services;
 use crate::state::{Lookups, State};
@@ -118,7 +120,9 @@ impl State {
             let (name, role, scope) = (token.name.clone(), token.role, token.scope.clone());
             Err(Rejected::Forbidden(Box::new(Refusal { name, role, scope, needs, path })))
         };
-        let role = command.needs();
+        // Taking a snapshot is logged like a command in the container. The API admits only operators to real commands.
+        let is_snapshot = matches!(command, Command::Enter { command, .. } if command.starts_with(SNAPSHOT_COMMAND));
+        let role = if is_snapshot && self.level() >= PROJECT_PREVIEWS { Role::Deployer } else { command.needs() };
         if token.role < role {
             return forbidden(role, None);
         }
@@ -145,6 +149,7 @@ impl State {
                 std::iter::once(path.clone()).chain(terms.base.clone()).chain(apps).collect()
             }
             Command::ScaleApps { apps, .. } => apps.iter().map(|it| PathId::from(&it.app)).collect(),
+            Command::RestoreApps { apps, .. } => apps.iter().map(|(it, _)| PathId::from(it)).collect(),
             Command::RestartApp { app: id, .. }
             | Command::RemoveApp { app: id, .. }
             | Command::RestoreApp { app: id, .. }
@@ -316,6 +321,7 @@ impl Command {
             | Self::RestartApp { .. }
             | Self::RemoveApp { .. }
             | Self::RestoreApp { .. }
+            | Self::RestoreApps { .. }
             | Self::PutGroup { .. }
             | Self::ScaleGroup { .. }
             | Self::RestoreGroup { .. }

@@ -9,8 +9,11 @@ mod adopt;
 mod deploy;
 mod environments;
 mod execute;
+mod gates;
 mod groups;
+mod handover;
 mod imports;
+mod job_plan;
 mod jobs;
 mod kept;
 mod learn;
@@ -21,6 +24,7 @@ mod nodes;
 mod order;
 mod orphans;
 mod pause;
+mod release_jobs;
 mod report;
 mod run_policies;
 mod secrets;
@@ -42,7 +46,7 @@ pub use versions::KEPT_VERSIONS;
 
 use crate::command::{Applied, Command, Entry, Principal, Rejected};
 use crate::event::Event;
-use crate::level::{BLAMELESS, TOLD_ONCE};
+use crate::level::{BLAMELESS, JOB_GATES, TOLD_ONCE};
 use crate::model::{
     App, AppId, Cause, ClusterId, Comparison, Condition, Deployment, DeploymentId, EndKind, Failing, Failure, Fallen,
     Goal, Instance, InstanceId, Moment, Node, NodeId, Outcome, PathId, Reservation, Settings, StopReason, Sum,
@@ -103,7 +107,10 @@ impl Changing<'_> {
             Command::ScaleApps { apps, force } => self.scale_apps(&apps, force),
             Command::RestartApp { app, force } => self.restart_app(&app, force),
             Command::RemoveApp { app, force } => self.remove_app(&app, force),
-            Command::RestoreApp { app, version, pin, force } => self.restore_app(&app, version, pin, force),
+            Command::RestoreApp { app, version, pin, force } => {
+                self.restore_apps(&[(app, version)], pin.as_ref(), force)
+            }
+            Command::RestoreApps { apps, pin, force } => self.restore_apps(&apps, pin.as_ref(), force),
             Command::PutGroup { update, absent, force } => self.put_group(update, absent, force),
             Command::ScaleGroup { group, factor_ppm, force } => self.scale_group(&group, factor_ppm, force),
             Command::RestoreGroup { group, version, force } => self.restore_group(&group, version, force),
@@ -200,7 +207,9 @@ impl Changing<'_> {
         if level <= self.state.level() {
             return Err(Rejected::Nothing);
         }
-        self.state.level = level;
+        if std::mem::replace(&mut self.state.level, level) < JOB_GATES && level >= JOB_GATES {
+            self.state.block_unreleased_apps();
+        }
         self.touch_apps_with_volumes();
         Ok(())
     }
@@ -310,7 +319,9 @@ impl Changing<'_> {
         let app = Arc::new(app);
         let before = self.state.apps.insert(app.id.clone(), Arc::clone(&app));
         self.state.note_wanted(before.as_ref().and_then(|it| it.wanted()), app.wanted());
-        if before.is_some_and(|it| !Arc::ptr_eq(&it.current, &app.current) || it.held != app.held) {
+        if before
+            .is_some_and(|it| !Arc::ptr_eq(&it.current, &app.current) || it.held != app.held || it.gate != app.gate)
+        {
             self.state.lookups.rosters.define(&app, &self.state.instances, &self.state.nodes);
         }
     }
@@ -320,12 +331,12 @@ impl Changing<'_> {
         self.touch(id);
         let state = &mut *self.state;
         let Some(app) = state.apps.get_mut(id) else { return };
-        let (current, held) = (Arc::clone(&app.current), app.held);
+        let (current, held, aim) = (Arc::clone(&app.current), app.held, app.aim().map(|it| it.version));
         let before = (!app.removing).then(|| Arc::clone(&current));
         let app = Arc::make_mut(app);
         change(app);
         let after = (!app.removing).then(|| Arc::clone(&app.current));
-        if !Arc::ptr_eq(&current, &app.current) || held != app.held {
+        if !Arc::ptr_eq(&current, &app.current) || held != app.held || aim != app.aim().map(|it| it.version) {
             state.lookups.rosters.define(app, &state.instances, &state.nodes);
         }
         self.state.note_wanted(before.as_ref().map(|it| &it.spec), after.as_ref().map(|it| &it.spec));
@@ -413,7 +424,7 @@ impl Changing<'_> {
             node: instance.node.clone(),
             kind,
             exit_code,
-            message,
+            message: message.clone(),
             at: time,
             version: instance.version,
             evidence: None,
@@ -431,6 +442,7 @@ impl Changing<'_> {
             app.standing.failed(Fallen::of(instance, app.asks(instance).0, kind, now), (time, now));
         }
         self.put_app(app);
+        self.fail_observers_of(instance, &message);
     }
 
     /// Takes an instance whose container is gone out of the books.

@@ -145,6 +145,15 @@ pub enum Command {
         /// Take over from a deployment that holds it.
         force: bool,
     },
+    /// Restores earlier definitions of several apps in one deployment. Each keeps its number of instances.
+    RestoreApps {
+        /// Each app with the version to restore.
+        apps: Vec<(AppId, Version)>,
+        /// Pin the apps to those versions.
+        pin: Option<LockTerms>,
+        /// Take over from deployments that hold one of the apps.
+        force: bool,
+    },
     /// Creates or changes a group and what is in it, in one deployment.
     PutGroup {
         /// Its new content.
@@ -454,6 +463,7 @@ impl Command {
             | Self::RestartApp { .. }
             | Self::RemoveApp { .. }
             | Self::RestoreApp { .. }
+            | Self::RestoreApps { .. }
             | Self::PutGroup { .. }
             | Self::ScaleGroup { .. }
             | Self::RestoreGroup { .. }

@@ -3,13 +3,18 @@
 //! A copy runs beside its original, perhaps on the same node, and is found under another name. It gets none of the traffic
 //! that is for the original, and none of its data.
 
+mod databases;
+mod hostnames;
+
 use crate::catalog::{LABEL, NAME_OVERRIDE, dns_label};
 use crate::environments::moved;
 use crate::model::{
-    AppId, AppSpec, CheckPort, DATA_LABEL, HealthKind, Network, PathId, Pod, RunSpec, SnapshotName, UpgradeStrategy,
-    Volume, VolumeMode, WantedHostPort,
+    AppId, AppSpec, CheckPort, DATA_LABEL, HealthKind, Network, PathId, Pod, RELEASE_COMMAND_LABEL, RELEASE_EXEC_LABEL,
+    RunSpec, SnapshotName, UpgradeStrategy, Volume, VolumeMode, WantedHostPort,
 };
 use crate::state::State;
+use databases::{Database, Shared};
+use hostnames::Hostnames;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How the names of labels begin, in lower case, by which load balancers learn what to send to an app.
@@ -31,6 +36,18 @@ pub struct CopyWish {
     pub data: Option<SnapshotName>,
 }
 
+/// What a preview does with the release commands of the apps that it copies.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ReleaseMode {
+    /// Run them, and refuse a copy whose command could migrate a database of the base.
+    #[default]
+    OwnDatabaseOnly,
+    /// Run them, even against a database of the base.
+    AllowBase,
+    /// Leave them out.
+    Skip,
+}
+
 /// An app that cannot be copied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Uncopied {
@@ -42,6 +59,8 @@ pub struct Uncopied {
 
 /// Copies apps of a base into an environment: those that are wished for, by their place there, or all of them.
 ///
+/// The result also has the environment's other apps that must be redeployed to find the new copies.
+///
 /// # Errors
 /// All that cannot be copied.
 pub fn copies(
@@ -50,19 +69,28 @@ pub fn copies(
     path: &PathId,
     wishes: &BTreeMap<AppId, CopyWish>,
     full: bool,
+    release: ReleaseMode,
 ) -> Result<Vec<AppSpec>, Vec<Uncopied>> {
     let originals =
         || state.apps_in(base).filter(move |it| !it.removing && !state.is_apart(base, &PathId::from(&it.id)));
     let place = |id: &AppId| moved(&PathId::from(id), base, &PathId::root()).map(|it| it.as_app());
     let mut all: BTreeMap<AppId, CopyWish> = wishes.clone();
     if full {
-        for place in originals().filter_map(|it| place(&it.id)) {
+        // Each copy gets its own release job.
+        for place in originals().filter(|it| state.release_owner(&it.id).is_none()).filter_map(|it| place(&it.id)) {
             all.entry(place).or_default();
         }
     }
     let there = state.apps_in(path).filter(|it| !it.removing).map(|it| it.id.clone());
     let new = all.keys().filter_map(|it| moved(&PathId::from(it), &PathId::root(), path)).map(|it| it.as_app());
-    let copying = Copying { state, base, path, there: there.chain(new).collect() };
+    let there: BTreeSet<AppId> = there.chain(new).collect();
+    let is_copied =
+        |it: &AppSpec| moved(&PathId::from(&it.id), base, path).is_some_and(|it| there.contains(&it.as_app()));
+    let specs = || originals().map(|it| &it.current.spec);
+    let databases = specs().filter(|it| databases::is_database(it));
+    let databases = databases.map(|spec| Database { spec, is_copied: is_copied(spec) }).collect();
+    let hostnames = Hostnames::of(specs().filter(|it| is_copied(it)), suffix(path));
+    let copying = Copying { state, base, path, there, release, databases, hostnames };
     let (mut copies, mut wrong) = (Vec::new(), Vec::new());
     for (app, wish) in &all {
         let original = moved(&PathId::from(app), &PathId::root(), base).map(|it| it.as_app());
@@ -79,7 +107,25 @@ pub fn copies(
             Err(reasons) => wrong.extend(reasons.into_iter().map(|why| Uncopied { app: app.clone(), why })),
         }
     }
-    if wrong.is_empty() { Ok(copies) } else { Err(wrong) }
+    if !wrong.is_empty() {
+        return Err(wrong);
+    }
+    let others = state.apps_in(path).filter(|it| !it.removing && copies.iter().all(|copy| copy.id != it.id));
+    // Running a job again is not part of this, and release jobs follow their apps.
+    let others = others.filter(|it| !it.current.spec.is_unscheduled_job());
+    let isolated = others.filter_map(|it| {
+        let mut spec = it.current.spec.clone();
+        copying.hostnames.isolate(&mut spec.run);
+        (spec.run != it.current.spec.run).then_some(spec)
+    });
+    let isolated: Vec<AppSpec> = isolated.collect();
+    copies.extend(isolated);
+    Ok(copies)
+}
+
+/// What names something of an environment, where the path does not do it.
+fn suffix(environment: &PathId) -> String {
+    environment.segments().rev().collect::<Vec<_>>().join("-")
 }
 
 /// An environment that is filled.
@@ -89,6 +135,9 @@ struct Copying<'a> {
     path: &'a PathId,
     /// What is in it in the end.
     there: BTreeSet<AppId>,
+    release: ReleaseMode,
+    databases: Vec<Database<'a>>,
+    hostnames: Hostnames<'a>,
 }
 
 impl Copying<'_> {
@@ -114,6 +163,11 @@ impl Copying<'_> {
                 Some(_) => wrong.push("is a pod of several containers, and nobody knows whose the image is".to_owned()),
             }
         }
+        wrong.extend(self.copy_release_command(original, wish, &mut copy));
+        if let Some(data) = wish.data.as_ref().filter(|it| !it.is_for(&copy.id) && !it.is_for(&original.id)) {
+            let group = data.name.parent();
+            wrong.push(format!("cannot start from the snapshot {data}, which is available only to apps in '{group}'"));
+        }
         if !wrong.is_empty() {
             return Err(wrong);
         }
@@ -127,7 +181,11 @@ impl Copying<'_> {
         copy.run.addresses.clear();
         free_ports(&mut copy);
         self.rename(&mut copy);
-        let dependencies = copy.policy.dependencies.iter();
+        self.hostnames.isolate(&mut copy.run);
+        // The server orders a copy after its own release job.
+        let release_job = self.state.release_command(original).and_then(|_| original.id.release_job());
+        let is_release_job = |it: &&PathId| release_job.as_ref().is_some_and(|job| job.as_str() == it.as_str());
+        let dependencies = copy.policy.dependencies.iter().filter(|it| !is_release_job(it));
         copy.policy.dependencies = dependencies.filter_map(|it| self.dependency(it)).collect();
         Ok(copy)
     }
@@ -140,9 +198,37 @@ impl Copying<'_> {
         }
     }
 
-    /// What names something of the environment, where the path does not do it.
-    fn suffix(&self) -> String {
-        self.path.segments().rev().collect::<Vec<_>>().join("-")
+    /// Gives the copy its original's release command, or returns why running that would be unsafe.
+    fn copy_release_command(&self, original: &AppSpec, wish: &CopyWish, copy: &mut AppSpec) -> Option<String> {
+        copy.policy.labels.retain(|name, _| name != RELEASE_COMMAND_LABEL && name != RELEASE_EXEC_LABEL);
+        let command = self.state.release_command(original).filter(|_| self.release != ReleaseMode::Skip);
+        let label = command.as_ref().and_then(|it| it.to_label());
+        copy.policy.labels.extend(label.map(|(name, value)| (name.to_owned(), value)));
+        // A release job can also be copied by its own name.
+        let owner = self.state.release_owner(&original.id).map(|it| &it.current.spec);
+        if self.release == ReleaseMode::AllowBase || (command.is_none() && owner.is_none()) {
+            return None;
+        }
+        let (what, fix) = match databases::shared_database(owner.unwrap_or(original), wish, &self.databases)? {
+            Shared::App(app) => {
+                let name = app.as_str().strip_prefix(self.base.as_str()).unwrap_or_default().trim_start_matches('/');
+                (
+                    format!("'{app}'"),
+                    format!("Give the preview its own copy with `--data {name}=SNAPSHOT` or `--full`, "),
+                )
+            }
+            Shared::FixedAddress(app) => (
+                format!("'{app}'"),
+                "Refer to it by its hostname or as `${service.NAME}` instead of by a fixed address, ".to_owned(),
+            ),
+            Shared::External => ("the database of the base".to_owned(), String::new()),
+        };
+        let skip = if fix.is_empty() { "Leave" } else { "leave" };
+        Some(format!(
+            "its release command could migrate {what}, which the preview would share with '{}'. {fix}{skip} the command \
+             out with `--skip-release`, or accept this with `--allow-base-migration`",
+            self.base
+        ))
     }
 
     /// Whoever asks for the original finds the original, and load balancers send nothing to the copy.
@@ -153,7 +239,7 @@ impl Copying<'_> {
         };
         let own = |name: &mut String| {
             if !matches!(name.as_str(), "" | "true" | "tag" | "false") {
-                *name = dns_label(&format!("{name}-{}", self.suffix()));
+                *name = dns_label(&format!("{name}-{}", suffix(self.path)));
             }
         };
         let relabel = |labels: &mut BTreeMap<String, String>| {
@@ -185,7 +271,7 @@ impl Copying<'_> {
                 Volume::Host(it) if it.mode == VolumeMode::Rw && it.host_path.starts_with('/') => {
                     wrong.push(shared(&it.host_path));
                 }
-                Volume::External(it) => it.name = format!("{}-{}", it.name, self.suffix()),
+                Volume::External(it) => it.name = format!("{}-{}", it.name, suffix(self.path)),
                 Volume::Host(_) | Volume::Persistent(_) | Volume::Secret(_) => {}
             }
         }

@@ -40,6 +40,15 @@ impl State {
         around.into_iter().flatten().find_map(|it| self.environments.get(&it))
     }
 
+    /// Returns the ids that an app in an environment has in the environment's base, in that base's base, and so on.
+    pub fn base_ids(&self, app: &AppId) -> impl Iterator<Item = AppId> + use<'_> {
+        let in_base = |path: &PathId| {
+            let environment = self.environment_of(path)?;
+            moved(path, &environment.path, environment.base.as_ref()?)
+        };
+        std::iter::successors(in_base(&PathId::from(app)), in_base).take(GROUPS_MAX).map(|it| it.as_app())
+    }
+
     /// Whether all that an environment has was put to sleep, and nobody has woken anything since.
     pub fn is_asleep(&self, environment: &Environment) -> bool {
         let mut apps = self.apps_in(&environment.path).filter(|it| !it.removing);

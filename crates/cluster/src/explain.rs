@@ -79,6 +79,9 @@ pub fn refused(state: &State, app: &App, count: u32, now: Moment) -> Waiting {
 /// What a deployment waits for, in some sentences; empty once it has ended.
 pub fn deployment(state: &State, deployment: &Deployment, now: Moment) -> Vec<String> {
     let open = deployment.changes.iter().filter(|(_, it)| !it.settled && deployment.is_active());
+    if deployment.observes_until.is_some() && deployment.is_active() {
+        return vec!["a later change has taken over; checking that the new instances stay healthy".to_owned()];
+    }
     if let Some(Pause { by, at, .. }) = &deployment.paused {
         let apps = open.filter_map(|(id, _)| state.app(id));
         let missing = apps.filter_map(|it| Some(sentence(state, it, &self::app(state, it, now)?, now)));
@@ -133,6 +136,12 @@ fn cut(text: &str, bytes: usize) -> String {
 pub fn sentences(state: &State, app: &App, now: Moment) -> Vec<String> {
     let id = &app.id;
     let mut sentences = Vec::new();
+    for job in app.awaited_jobs().into_iter().flatten().filter(|_| app.deployment.is_none()) {
+        sentences.push(format!(
+            "{id}: the new version has not started, because job {job} has not succeeded; check `ekiden logs {job}`, then \
+             deploy again or run `ekiden rollback {id}`"
+        ));
+    }
     if let Some(waiting) = self::app(state, app, now) {
         sentences.push(sentence(state, app, &waiting, now));
     }
@@ -170,7 +179,13 @@ fn sentence(state: &State, app: &App, waiting: &Waiting, now: Moment) -> String 
             reasons.iter().filter(|it| it.1 > 0).map(|(it, n, _)| format!("{} on {n}", it.name())).collect();
         let example =
             nodes.iter().next_back().map(|(node, _, detail)| format!("; {node}: {detail}")).unwrap_or_default();
-        return format!("{id}: {count} to launch; no node takes one: {}{example}", why.join(", "));
+        let hint = rollout::own_port_conflict(state, app).map_or_else(String::new, |port| {
+            format!(
+                "; its own old instance holds host port {port}: set `update: {{ minHealthy: 0 }}` and deploy again, to stop \
+                 the old instance first"
+            )
+        });
+        return format!("{id}: {count} to launch; no node takes one: {}{example}{hint}", why.join(", "));
     }
     if rollout::decide(state, app, now).launch == 0 {
         return format!(

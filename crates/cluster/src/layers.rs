@@ -15,6 +15,8 @@ pub struct Overlay<'a> {
     pub apps: BTreeMap<AppId, Option<&'a [PathId]>>,
     /// What groups depend on from now on; absent: the group goes.
     pub groups: BTreeMap<PathId, Option<&'a GroupSpec>>,
+    /// The jobs that apps wait for in addition to their dependencies.
+    pub awaited: BTreeMap<AppId, &'a BTreeSet<AppId>>,
 }
 
 /// Apps depend on each other in a circle.
@@ -52,6 +54,13 @@ pub fn depths(state: &State, overlay: &Overlay<'_>) -> Result<Depths, Cycle> {
     };
     let longest = walk.depths.iter().filter_map(chain).max_by_key(|it| it.1);
     Ok(Depths { apps, longest })
+}
+
+/// Returns the apps that `app` depends on, directly or through others. A cycle cuts the result short; [`depths`] reports it.
+pub fn prerequisites(state: &State, overlay: &Overlay<'_>, app: &AppId) -> BTreeSet<AppId> {
+    let mut walk = Walk { state, overlay, depths: BTreeMap::new() };
+    let _ = walk.depth(Spot::App(app.clone()));
+    walk.depths.into_keys().filter_map(|it| if let Spot::App(app) = it { Some(app) } else { None }).collect()
 }
 
 /// What may be depended on.
@@ -153,6 +162,8 @@ impl Walk<'_> {
                 .and_then(|it| it.current().map(|it| it.dependencies.clone()))
                 .unwrap_or_default(),
         });
-        own.iter().map(|it| self.spot(it)).chain(around.map(|it| self.spot(&it))).collect()
+        let awaited = self.overlay.awaited.get(app).into_iter().copied().flatten();
+        let awaited = awaited.filter(|it| self.exists(it)).cloned().map(Spot::App);
+        own.iter().map(|it| self.spot(it)).chain(around.map(|it| self.spot(&it))).chain(awaited).collect()
     }
 }

@@ -116,6 +116,18 @@ impl Settings {
     }
 }
 
+/// The level from which servers maintain release jobs, and block versions until the jobs that they need have succeeded.
+pub(crate) const JOB_GATES: u32 = 11;
+
+/// The level from which a deployment that only waits out `min_live` lets the next change proceed.
+pub(crate) const HANDOVERS: u32 = 11;
+
+/// The level from which groups can be rolled back.
+pub(crate) const GROUP_ROLLBACKS: u32 = 11;
+
+/// The level from which a preview may use its base's secrets and lie inside its base, and deployers may take snapshots.
+pub(crate) const PROJECT_PREVIEWS: u32 = 11;
+
 impl Command {
     /// From which level on it may be written. What members say of their own levels every program reads that has any.
     pub fn level(&self) -> u32 {
@@ -132,6 +144,8 @@ impl Command {
             Self::ChangeVolumes { .. } => VOLUMES,
             Self::Configure { settings } if *settings != settings.writable_at(VOLUMES - 1) => VOLUMES,
             Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::ExpireVolume { .. })) => VOLUMES,
+            Self::RestoreApps { .. } => GROUP_ROLLBACKS,
+            Self::PutEnvironment { order, .. } if order.apps.iter().any(|it| level_of(&it.0) >= JOB_GATES) => JOB_GATES,
             Self::Revoke { .. } => REVOCATIONS,
             Self::SetSecret { .. } | Self::RemoveSecret { .. } => SECRETS,
             Self::Cordon { .. } => CORDONS,
@@ -185,7 +199,10 @@ impl Command {
 
 /// From which level on an app may be defined so.
 fn level_of(spec: &AppSpec) -> u32 {
+    // Earlier servers ignore the label, and run the release command only through a job that the app depends on.
+    let has_job = || spec.id.release_job().is_some_and(|it| spec.depends_on(&it));
     match spec {
+        _ if spec.release_command().is_some() && !has_job() => JOB_GATES,
         _ if !spec.run.named_services().is_empty() => ADDRESSES,
         _ if spec.policy.is_job() => JOBS,
         _ if spec.run.has_secrets() => SECRETS,

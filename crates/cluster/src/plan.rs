@@ -166,6 +166,9 @@ impl Agenda {
                 Event::DeploymentStarted { deployment } => {
                     self.due.extend(deployment.changes.keys().cloned());
                     self.set_deadline(deployment);
+                    for predecessor in deployment.predecessors.iter().filter_map(|it| state.deployment(*it)) {
+                        self.set_deadline(predecessor);
+                    }
                     // What is changed wakes, and sleeps again by itself.
                     for app in deployment.changes.keys() {
                         self.look_at_environment(state.environment_of(&PathId::from(app)));

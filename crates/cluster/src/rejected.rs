@@ -267,6 +267,26 @@ pub enum Rejected {
         /// The secret.
         path: PathId,
     },
+    /// An app uses a secret that exists but is not available to it.
+    #[error(
+        "App '{app}' cannot use the secret '{path}': it is available only to apps in '{}', and to previews of those apps \
+         that are deployed with a token for that group. Create a separate secret in the app's own group",
+        .path.parent()
+    )]
+    SecretOutOfScope {
+        /// The app.
+        app: AppId,
+        /// The secret.
+        path: PathId,
+    },
+    /// A release command cannot run, or has not succeeded.
+    #[error("App '{app}' cannot be deployed: {why}")]
+    ReleaseCommand {
+        /// The app.
+        app: AppId,
+        /// The problem and its fix.
+        why: String,
+    },
     /// An app has the secret.
     #[error(
         "App '{app}' has the secret '{path}', or would go back to a version that has: change or remove the app first"

@@ -51,6 +51,8 @@ pub enum Fix {
     Instances(u32, u32),
     /// This host port is any other one.
     Port(u16),
+    /// An update may stop all old instances first, which frees their fixed host port.
+    StopFirst,
     /// This constraint is taken away.
     Constraint(Constraint),
     /// Nodes of any role will do.
@@ -94,6 +96,11 @@ pub fn that_place(state: &State, app: &App, missing: u32, now: Moment) -> Vec<Re
     let spec = &app.current.spec;
     let mut tried: Vec<Remedy> =
         kinds(state, app, now).iter().filter_map(|it| mend(state, app, it, missing, now)).collect();
+    if rollout::own_port_conflict(state, app).is_some() {
+        let mut stop_first = spec.clone();
+        stop_first.policy.upgrade.min_health_ppm = 0;
+        tried.push(Remedy { fixes: vec![Fix::StopFirst], spec: stop_first });
+    }
     let there = spec.instances.saturating_sub(missing);
     if there > 0 {
         let fewer = AppSpec { instances: there, ..spec.clone() };
@@ -173,6 +180,7 @@ fn cost(fix: &Fix) -> u64 {
     match fix {
         Fix::Cpus(now, before) | Fix::Memory(now, before) | Fix::Disk(now, before) => part(*now, *before),
         Fix::Instances(now, before) => part(u64::from(*now), u64::from(*before)),
+        Fix::StopFirst => 0,
         // Somebody may know the port by heart; a rule was made for a reason.
         Fix::Port(_) => 100_000,
         Fix::Constraint(_) | Fix::Role | Fix::Parameter(_) => 500_000,

@@ -6,7 +6,7 @@
 //! until somebody decides, and is found as before ([`Gap`]).
 
 use crate::command::{Command, Entry, Principal};
-use crate::level::LEVEL;
+use crate::level::{JOB_GATES, LEVEL};
 use crate::model::{Comparison, Gap, Member, Timestamp};
 use crate::state::State;
 use imbl::OrdMap;
@@ -35,7 +35,9 @@ impl State {
         let id = self.restoring_member();
         self.gaps.push(Gap { after: self.index, until: entry });
         self.index = entry;
-        self.level = LEVEL;
+        if std::mem::replace(&mut self.level, LEVEL) < JOB_GATES {
+            self.block_unreleased_apps();
+        }
         self.former_members.extend(self.members.keys().copied());
         (self.members, self.last_member) = (OrdMap::unit(id, member), id);
         (self.readers, self.comparison) = (OrdMap::new(), Comparison::default());

@@ -7,7 +7,7 @@
 
 use crate::model::{
     App, AppVersion, Closeness, Condition, Goal, Health, Instance, InstanceId, KillSelection, Moment, NodeStatus,
-    Operator, StopReason, Timestamp, Unreachable,
+    Operator, StopReason, Timestamp, Unreachable, WantedHostPort,
 };
 use crate::roster::{Ages, Members};
 use crate::state::State;
@@ -174,6 +174,33 @@ pub fn stuck_at(state: &State, instance: &Instance) -> Option<Moment> {
 pub fn is_settled(state: &State, app: &App) -> bool {
     let now = state.moment();
     is_settled_with(state, app, &Proof::of(state, app, now), &sort(state, app, now))
+}
+
+/// Returns when `min_live` ends for the app's new instances, if there are enough of them and all are healthy and ready.
+pub(crate) fn min_live_ends(state: &State, app: &App) -> Option<Moment> {
+    let now = state.moment();
+    let (proof, sets) = (Proof::of(state, app, now), sort(state, app, now));
+    let is_failing = app.is_blocked() || app.standing.failing(now).is_some();
+    if proof.live_ms == 0 || is_failing || app.n_wanted() == 0 || n_of(&sets.new) < app.n_wanted() {
+        return None;
+    }
+    let mut ends = now;
+    for alike in &sets.new {
+        let is_known_good = app.is_judged_as_wanted(alike.one) && !state.is_unreachable(alike.one);
+        let ages = proof.ages(state, app, alike.members, alike.one).filter(|_| is_known_good)?;
+        ends = ages.after(proof.lived_since()).map(|(since, _)| proof.lives_at(*since)).fold(ends, Moment::max);
+    }
+    Some(ends)
+}
+
+/// Returns a fixed host port that the new version needs and one of the app's own old instances holds.
+pub fn own_port_conflict(state: &State, app: &App) -> Option<u16> {
+    let aim = app.aim().filter(|_| app.is_turning())?;
+    let old = || state.kinds(&app.id).map(|it| it.2).filter(|it| it.is_wanted() && !app.is_current(it));
+    aim.spec.run.host_ports().find_map(|(port, _)| match port {
+        WantedHostPort::Fixed(port) => old().any(|it| it.ports.contains(&port)).then_some(port),
+        WantedHostPort::Any | WantedHostPort::None => None,
+    })
 }
 
 fn is_settled_with(state: &State, app: &App, proof: &Proof, sets: &Sets<'_>) -> bool {

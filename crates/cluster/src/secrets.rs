@@ -37,8 +37,12 @@ impl State {
     /// The apps that have a secret, by id: it is wanted of them, or they still run with it, or would go back to that.
     pub fn users_of(&self, secret: &PathId) -> Vec<&Arc<App>> {
         let group = secret.parent();
-        let own = self.apps.get(&group.as_app()).into_iter();
-        own.chain(self.apps_in(&group)).filter(|it| self.lives_of(it).any(|it| it.has(secret))).collect()
+        let owner = group.as_app();
+        let own = self.apps.get(&owner).into_iter().chain(owner.release_job().and_then(|it| self.apps.get(&it)));
+        let previews = self.environments().filter(|it| it.base.is_some() && !group.covers(it.path.as_str()));
+        let in_previews = previews.flat_map(|it| self.apps_in(&it.path)).filter(|it| !group.covers(it.id.as_str()));
+        let candidates = own.chain(self.apps_in(&group)).chain(in_previews);
+        candidates.filter(|it| self.lives_of(it).any(|it| it.has(secret))).collect()
     }
 
     /// The value of a secret that an app's instances are brought to, where that is not the newest.
@@ -67,7 +71,10 @@ impl State {
     pub fn registry_login(&self, spec: &AppSpec) -> Option<Due<'_>> {
         let named = spec.run.pull_secret.as_ref().and_then(|it| spec.run.secrets.get(it));
         let own = PathId::from(&spec.id);
-        let mut around = std::iter::once(own.clone()).chain(own.ancestors());
+        let paths = std::iter::once(own).chain(self.base_ids(&spec.id).map(|it| PathId::from(&it)));
+        // The root comes last, so that a preview prefers the login of its base.
+        let groups = paths.flat_map(|it| std::iter::once(it.clone()).chain(it.ancestors())).filter(|it| !it.is_root());
+        let mut around = groups.chain([PathId::root()]);
         let (path, secret) = if let Some(path) = named {
             self.secrets.get_key_value(path)?
         } else {
@@ -80,7 +87,7 @@ impl State {
     pub(crate) fn lives_of<'a>(&'a self, app: &'a App) -> impl Iterator<Item = &'a Arc<AppVersion>> {
         let runs = self.kinds(&app.id).map(|(kind, ..)| kind.run);
         let before = self.change_of(app).and_then(|it| it.from);
-        let held = app.held.and_then(|it| it.at);
+        let held = app.held.and_then(|it| it.at).or(app.gate.fallback);
         let wanted = (!app.removing).then_some(&app.current);
         runs.chain(before).chain(held).filter_map(|it| app.versions.get(&it)).chain(wanted)
     }

@@ -11,15 +11,15 @@ use crate::model::LATE_MS_MAX;
 use crate::model::{
     Answered, App, AppId, AppSpec, AppVersion, ClusterId, Comparison, Deployment, DeploymentId, Environment, Gap, Goal,
     Grave, Group, GroupSpec, HealthCheck, Instance, InstanceId, JobTerms, Lock, LockId, Member, Moment, Node, NodeId,
-    Outcome, PathId, PerfReport, PodCommand, Policy, Release, Reservation, Revoked, Run, RunPolicy, RunSpec,
-    SCHEDULE_LABEL, Schedule, Secret, Settings, Shared, StopReason, Sum, Timestamp, Token, Trust, Version,
+    PathId, PerfReport, PodCommand, Policy, Release, Reservation, Revoked, Run, RunPolicy, RunSpec, SCHEDULE_LABEL,
+    Schedule, Secret, Settings, Shared, StopReason, Sum, Timestamp, Token, Trust, Version,
 };
 use crate::services::Services;
 use crate::work;
 use imbl::{OrdMap, OrdSet, Vector};
 pub(crate) use lookups::Lookups;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub use tally::{Part, Tally};
@@ -359,21 +359,6 @@ impl State {
         self.deployments.get(&app.deployment?)?.changes.get(&app.id)
     }
 
-    /// The newest version from before that had another definition than the app has now, and did not fail as far as that is
-    /// remembered. Before its pin, where it has one: who went back once goes further back.
-    pub fn good_version_before<'a>(&self, app: &'a App) -> Option<&'a Arc<AppVersion>> {
-        let from = self.pin(&app.id).and_then(|it| it.pinned).unwrap_or(app.current.version);
-        let gave_up = |it: &Deployment| matches!(it.outcome, Some(Outcome::Failed { .. } | Outcome::RolledBack { .. }));
-        let failed: BTreeSet<Version> =
-            self.deployments.values().filter(|it| gave_up(it)).filter_map(|it| it.changes.get(&app.id)?.to).collect();
-        let now = &app.current.spec;
-        let before = app.versions.range(..from).rev().map(|(_, it)| it);
-        before.into_iter().find(|it| {
-            let is_other = it.spec.run != now.run || it.spec.policy != now.policy;
-            is_other && !failed.contains(&it.version) && !failed.contains(&it.configured)
-        })
-    }
-
     /// The apps inside a group, at any depth, by id; also those that are being removed.
     pub fn apps_in(&self, group: &PathId) -> impl Iterator<Item = &Arc<App>> {
         let group = group.clone();
@@ -660,9 +645,10 @@ fn buried_at(graves: &OrdMap<Version, Arc<Grave>>, version: Version) -> Option<&
 
 impl App {
     /// The version that its instances are brought to now: the wanted one, or the one it stays at while its deployment
-    /// has not come to it. Absent: it has none yet.
+    /// has not come to it or the wanted one is blocked. Absent: it has none yet.
     pub fn aim(&self) -> Option<&Arc<AppVersion>> {
         match self.held {
+            None if self.is_blocked() => self.versions.get(&self.gate.fallback?),
             None => Some(&self.current),
             Some(held) => self.versions.get(&held.at?),
         }

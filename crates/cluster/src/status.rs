@@ -27,7 +27,7 @@ pub enum Word {
     Deploying,
     /// It shall have no instances.
     Suspended,
-    /// It is a job, and its last run failed.
+    /// It is a job whose last run failed, or an app whose first release command failed.
     Failed,
     /// It is a job, and nothing is to be done.
     Idle,
@@ -114,12 +114,15 @@ pub const RULES: [Rule; 10] = [
     Rule {
         word: Word::Suspended,
         holds_while: "it shall have no instances",
-        holds: |it| it.app.aim().is_none_or(|it| it.spec.instances == 0),
+        holds: |it| it.app.aim().unwrap_or(&it.app.current).spec.instances == 0,
     },
     Rule {
         word: Word::Failed,
-        holds_while: "it is a job, its last run failed, and none is under way",
-        holds: |it| it.wanted == 0 && it.app.runs.as_ref().is_some_and(|it| it.has_failed()),
+        holds_while: "it is a job whose last run failed and no run is in progress, or an app that never started because its \
+                      release command failed",
+        holds: |it| {
+            it.wanted == 0 && (it.app.aim().is_none() || it.app.runs.as_ref().is_some_and(|it| it.has_failed()))
+        },
     },
     Rule { word: Word::Idle, holds_while: "it is a job, and no run is under way", holds: |it| it.wanted == 0 },
     Rule {
@@ -234,7 +237,12 @@ impl<'a> Facts<'a> {
 
     fn reason(&self, word: Word) -> String {
         let Self { app, serving, wanted, .. } = self;
+        let blocked_by = app.awaited_jobs().and_then(|it| it.first());
         match word {
+            Word::Failed if let Some(job) = blocked_by => format!("job {job} has not succeeded"),
+            Word::Running | Word::Idle if let Some(job) = blocked_by => {
+                format!("previous version; job {job} has not succeeded")
+            }
             Word::Lost => match &self.lost_nodes()[..] {
                 [(_, node)] => format!("node {node}"),
                 nodes => format!("{} nodes", nodes.len()),

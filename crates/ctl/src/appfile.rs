@@ -61,7 +61,7 @@ pub(crate) fn once(app: &Value, command: &[String]) -> Result<Value, String> {
     }
     let words = command.iter().map(|it| Node::text(Place::default(), it.as_str())).collect();
     let run = Field { name: "run".to_owned(), at: Place::default(), node: Node::list(Place::default(), words) };
-    let job = release::release(&mut app, "", &run, &mut faults);
+    let job = release::job(&app, &run, &mut faults);
     faults.first().map_or_else(|| Ok(job.to_json()), |it| Err(it.what.clone()))
 }
 

@@ -51,7 +51,19 @@ fn held(taken: &Taken, app: &AppId, expect: Expect, force: bool) -> Result<(), S
     }
     let holder = |it: &cluster::State| it.app(app).and_then(|it| it.deployment);
     let (before, after) = (holder(&taken.before), holder(&taken.after));
-    if !force && before.is_some() && after != before {
+    // A deployment that has all of its instances may hand over, as may one that is stuck on its own host port.
+    let may_hand_over = taken.before.app(app).is_some_and(|it| {
+        let own = || taken.before.instances_of(it).filter(|it| it.is_wanted());
+        let n_started = own().filter(|new| new.is_running() && it.is_current(new)).count();
+        let is_observing =
+            before.and_then(|it| taken.after.deployment(it)).is_some_and(|it| it.observes_until.is_some());
+        (is_observing && n_started >= it.n_wanted() as usize)
+            || (it.standing.declined && own().any(|old| !it.is_current(old)))
+    });
+    // Any one stuck app of the change is enough for its whole deployment to be replaced.
+    let has_stuck_sibling =
+        taken.before.apps().any(|it| it.id != *app && it.deployment == before && it.standing.declined);
+    if !force && before.is_some() && after != before && !may_hand_over && !has_stuck_sibling {
         return Err(format!("{app} was taken from {before:?} by {after:?}, and nobody had asked for that"));
     }
     Ok(())

@@ -208,7 +208,19 @@ fn container(
         check_parameter(key, value)?;
         set_parameter(&mut body, key, value);
     }
+    body.networking_config = dns_aliases(run);
     Ok((body, wanted))
+}
+
+/// Returns the `dns-alias` parameters as links on the app's named network, where a link is only a DNS alias. On the default
+/// bridge it would also expose the target's environment.
+fn dns_aliases(run: &RunSpec) -> Option<bollard::models::NetworkingConfig> {
+    let Network::Container { name: network, .. } = &run.network else { return None };
+    let aliases = run.parameters.iter().filter(|(key, _)| key == "dns-alias").filter_map(|(_, it)| it.split_once(':'));
+    let links: Vec<String> = aliases.map(|(name, target)| format!("{target}:{name}")).collect();
+    let links = Some(links).filter(|it| !it.is_empty())?;
+    let endpoint = bollard::models::EndpointSettings { links: Some(links), ..Default::default() };
+    Some(bollard::models::NetworkingConfig { endpoints_config: Some([(network.clone(), endpoint)].into()) })
 }
 
 /// The container that holds a pod's network, and behind it those that the user named.

@@ -355,7 +355,15 @@ fn every_allowed_parameter_arrives() {
         check(key, |it| it.run.parameters = vec![(key.into(), value.into())], &[], &[(path, expect)]);
         assert!(PARAMETERS.iter().any(|(name, _)| *name == key));
     }
-    assert_eq!(PARAMETERS.len(), 23, "a new parameter needs its line above");
+    let aliased = |network: Network| {
+        let mut app = spec();
+        (app.run.network, app.run.parameters) = (network, vec![("dns-alias".into(), "db:db-pr-7".into())]);
+        super::dns_aliases(&app.run).map(|it| json!(it))
+    };
+    let named = Network::Container { name: "shop".into(), labels: std::collections::BTreeMap::new() };
+    assert_eq!(aliased(named), Some(json!({"EndpointsConfig": {"shop": {"Links": ["db-pr-7:db"]}}})));
+    assert_eq!(aliased(Network::Bridge), None);
+    assert_eq!(PARAMETERS.len(), 24, "a new parameter needs its line above");
     let mut env = plain()["Env"].clone();
     env.as_array_mut().unwrap().retain(|it| *it != "HOST=10.0.0.1");
     env.as_array_mut().unwrap().push(json!("HOST=other"));

@@ -6,7 +6,7 @@ use super::read::Object;
 use super::{image, limits};
 use crate::limits::INSTANCES_MAX;
 use crate::time;
-use cluster::copies::CopyWish;
+use cluster::copies::{CopyWish, ReleaseMode};
 use cluster::{AppId, AppSpec, ENVIRONMENT_MS_MAX, EnvironmentTerms, NoSnapshotName, PathId};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
@@ -22,6 +22,8 @@ pub struct EnvironmentWish {
     pub full: bool,
     /// Take over from deployments that hold one of the apps.
     pub force: bool,
+    /// What to do with the release commands of the copies.
+    pub release: ReleaseMode,
 }
 
 /// Reads the body of `PUT /v3/environments/{id}`.
@@ -31,7 +33,10 @@ pub struct EnvironmentWish {
 pub fn environment(body: &Map<String, Value>) -> Result<EnvironmentWish, Problems> {
     let mut problems = Problems::default();
     let object = Object::root(body);
-    object.check_known(&mut problems, &["base", "ttl", "sleepAfter", "asleep", "link", "full", "force", "apps"]);
+    object.check_known(
+        &mut problems,
+        &["base", "ttl", "sleepAfter", "asleep", "link", "full", "force", "apps", "allowBaseMigration", "skipRelease"],
+    );
     let base = object
         .text(&mut problems, "base")
         .and_then(|it| PathId::parse(it).map_err(|error| problems.invalid("/base", error.to_string())).ok());
@@ -47,7 +52,14 @@ pub fn environment(body: &Map<String, Value>) -> Result<EnvironmentWish, Problem
         problems
             .invalid("/asleep", "is for what is there: leave 'apps' and 'full' out, what is changed is awake anyway");
     }
+    let mut is_set = |name| object.boolean(&mut problems, name).unwrap_or(false);
+    let release = match (is_set("allowBaseMigration"), is_set("skipRelease")) {
+        (_, true) => ReleaseMode::Skip,
+        (true, false) => ReleaseMode::AllowBase,
+        (false, false) => ReleaseMode::OwnDatabaseOnly,
+    };
     let wish = EnvironmentWish {
+        release,
         terms: EnvironmentTerms { base, link, for_ms, sleep_after_ms, asleep },
         apps,
         full,

@@ -167,7 +167,7 @@ fn app_of(problems: &mut Problems, object: &Object, group: &PathId, settings: &S
             return None;
         }
     };
-    match app_in(group, &id, object.map(), settings) {
+    match app_in(group, &id, object.map(), settings, &[]) {
         Ok((spec, warnings)) => {
             problems.warn(object.path(), warnings);
             Some(spec)

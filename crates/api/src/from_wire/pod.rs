@@ -100,7 +100,7 @@ pub fn pod(
     object.text(&mut problems, "version");
 
     let network = network(&mut problems, &object);
-    let secrets = secrets::named(&mut problems, &object, id);
+    let secrets = secrets::named(&mut problems, &object, id, &[]);
     let volumes = volumes(&mut problems, &object, &secrets);
     let has_command_image = !settings.command_image.is_empty();
     let around = Around { network: &network, volumes: &volumes, secrets: &secrets, has_command_image };

@@ -8,8 +8,8 @@ use crate::limits::TEXT_BYTES_MAX;
 use cluster::apply::{DEADLINE_LABEL, ROLLBACK_LABEL};
 use cluster::{
     ANY_ROLE, ATTEMPTS_LABEL, AppId, AppSpec, Constraint, DATA_LABEL, JOB_LABEL, KillSelection, LEAVE_AFTER_LABEL,
-    MIN_LIVE_LABEL, Operator, PathId, Policy, PortSpec, Residency, Schedule, Settings, SnapshotName, TIMEOUT_LABEL,
-    Unreachable, UpgradeStrategy, Volume, pattern, wrong_data_labels,
+    MIN_LIVE_LABEL, Operator, PathId, Policy, PortSpec, ReleaseCommand, Residency, Schedule, Settings, SnapshotName,
+    TIMEOUT_LABEL, Unreachable, UpgradeStrategy, Volume, pattern, wrong_data_labels,
 };
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -89,15 +89,31 @@ fn check_labels(problems: &mut Problems, labels: &BTreeMap<String, String>) {
 }
 
 /// How an app's data are taken, and with which they begin.
-pub(super) fn check_data(problems: &mut Problems, spec: &AppSpec) {
+pub(super) fn check_data(problems: &mut Problems, spec: &AppSpec, base_ids: &[AppId]) {
     for (name, why) in wrong_data_labels(&spec.policy.labels, spec.is_resident()) {
         problems.invalid(&format!("/labels/{name}"), why);
     }
     // Said before anything is destroyed for it.
     let begins = spec.policy.labels.get(DATA_LABEL).and_then(|it| it.parse::<SnapshotName>().ok());
-    if let Some(it) = begins.filter(|it| !it.is_for(&spec.id)) {
+    if let Some(it) = begins.filter(|it| !std::iter::once(&spec.id).chain(base_ids).any(|id| it.is_for(id))) {
         let why = format!("the snapshot {it} is for apps in {}: take one with a name further up", it.name.parent());
         problems.invalid(&format!("/labels/{DATA_LABEL}"), why);
+    }
+}
+
+/// Validates the release command, and warns about volumes that it will not see.
+pub(super) fn check_release(problems: &mut Problems, spec: &AppSpec) {
+    match ReleaseCommand::from_labels(&spec.policy.labels) {
+        Err((label, why)) => problems.invalid(&format!("/labels/{label}"), why),
+        Ok(Some(_)) if spec.run.volumes.iter().any(Volume::belongs_to_one_instance) => {
+            let warning = format!(
+                "the release command of {} runs in its own container, without the app's persistent volumes; to migrate \
+                 data in a volume, do it when the app starts",
+                spec.id
+            );
+            problems.odd("/container/volumes", warning);
+        }
+        Ok(_) => {}
     }
 }
 

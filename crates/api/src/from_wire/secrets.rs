@@ -57,7 +57,7 @@ pub fn secret(body: &Map<String, Value>) -> Result<Setting, Problems> {
 pub(super) type Named = BTreeMap<String, PathId>;
 
 /// Reads `secrets` of an app or a pod.
-pub(super) fn named(problems: &mut Problems, object: &Object, id: &AppId) -> Named {
+pub(super) fn named(problems: &mut Problems, object: &Object, id: &AppId, base_ids: &[AppId]) -> Named {
     let Some(all) = object.entries(problems, "secrets") else { return Named::new() };
     let mut named = Named::new();
     for (name, _) in all.fields() {
@@ -67,7 +67,7 @@ pub(super) fn named(problems: &mut Problems, object: &Object, id: &AppId) -> Nam
             problems.invalid(&all.at(name), "must have a name");
         }
         // What is wrong here is no reason to call its uses wrong as well.
-        named.insert(name.clone(), source(problems, &secret, id).unwrap_or_else(PathId::root));
+        named.insert(name.clone(), source(problems, &secret, id, base_ids).unwrap_or_else(PathId::root));
     }
     if named.len() > SECRETS_OF_APP_MAX {
         problems.invalid(all.path(), format!("is too long: {} entries, at most {SECRETS_OF_APP_MAX}", named.len()));
@@ -75,7 +75,7 @@ pub(super) fn named(problems: &mut Problems, object: &Object, id: &AppId) -> Nam
     named
 }
 
-fn source(problems: &mut Problems, secret: &Object, id: &AppId) -> Option<PathId> {
+fn source(problems: &mut Problems, secret: &Object, id: &AppId, base_ids: &[AppId]) -> Option<PathId> {
     let text = secret.required_text(problems, "source")?;
     let path = match PathId::parse(text) {
         Ok(path) if !path.is_root() => path,
@@ -88,7 +88,7 @@ fn source(problems: &mut Problems, secret: &Object, id: &AppId) -> Option<PathId
             return None;
         }
     };
-    if !Secret::is_for(&path, id) {
+    if !std::iter::once(id).chain(base_ids).any(|it| Secret::is_for(&path, it)) {
         let group = path.parent();
         let why = format!(
             "'{path}' is for apps in the group '{group}': an app has secrets of its own group and of those around it"

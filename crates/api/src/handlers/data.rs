@@ -75,7 +75,7 @@ pub(crate) async fn take<C: ControlPlane>(api: &Api<C>, request: &Request) -> Re
     let place = place(&state, app, &wish)?;
     if let Some(instance) = place.instance {
         // Others learn of it first, as of a command that a user runs there.
-        let command = format!("ekiden data snapshot {} --name {}", wish.app, wish.name);
+        let command = format!("{}{} --name {}", cluster::SNAPSHOT_COMMAND, wish.app, wish.name);
         api.submit(request, Command::Enter { instance, command }).await?;
     }
     let volumes = app.current.spec.run.volumes.iter().filter_map(|it| match it {

@@ -63,7 +63,7 @@ fn copy(state: &State, path: &PathId, wish: &EnvironmentWish) -> Result<Vec<AppS
     if !state.has_group(base) {
         return Err(Rejected::NoGroup { group: base.clone() }.into());
     }
-    let copies = copies(state, base, path, &wish.apps, wish.full).unwrap_or_else(|wrong| {
+    let copies = copies(state, base, path, &wish.apps, wish.full, wish.release).unwrap_or_else(|wrong| {
         for it in wrong {
             problems.invalid(&format!("/apps{}", it.app), it.why);
         }

@@ -36,9 +36,10 @@ pub(crate) async fn start<C: ControlPlane>(api: &Api<C>, request: &Request) -> R
     };
     let nodes = state.active_volumes(app).filter_map(|it| state.node(&it.node)).filter(|it| it.is_open());
     let nodes: Vec<NodeId> = nodes.map(|it| it.id().clone()).collect();
+    let base_ids: Vec<_> = state.base_ids(&id).collect();
     drop(state);
     let source = match name {
-        Some(name) if !name.is_for(&id) => {
+        Some(name) if !std::iter::once(&id).chain(&base_ids).any(|it| name.is_for(it)) => {
             let group = name.name.parent();
             return Err(Error::NotImportable(format!(
                 "snapshot {name} is for apps in {group}; take one with a name in a group that contains {id}"

@@ -9,7 +9,8 @@ use crate::request::Request;
 use crate::{time, to_wire, v3};
 use axum::body::Body;
 use axum::response::Response;
-use cluster::{Applied, Command, LockId, PathId};
+use cluster::rollback::GroupRollback;
+use cluster::{AppId, Applied, Command, LockId, PathId, Version};
 use http::StatusCode;
 
 /// `GET /v3/locks?path=`
@@ -80,10 +81,20 @@ pub(crate) async fn roll_back<C: ControlPlane>(api: &Api<C>, request: &Request) 
     let (app, force) = (request.app()?, request.query.flag("force", false)?);
     let body = if request.body.trim_ascii().is_empty() { serde_json::Map::new() } else { request.object()? };
     let from_wire::GoingBack { to, pin } = from_wire::going_back(&body)?;
+    let (state, path) = (api.state().await?, PathId::from(&app));
+    if state.live_app(&app).is_none() && state.has_group(&path) {
+        let GroupRollback { restored, newer } = state.group_rollback(&path, to);
+        let Some(version) = restored.iter().map(|it| it.1).max() else {
+            return Err(Error::NotFound(Missing::Version, nothing_to_restore(&path, &newer)));
+        };
+        let apps = restored.iter().map(|(id, to)| v3::RolledBackApp { id: id.to_string(), to: time::print(*to) });
+        let (apps, kept) = (apps.collect(), newer.iter().map(ToString::to_string).collect());
+        let applied = api.submit(request, Command::RestoreApps { apps: restored, pin, force }).await?;
+        return Ok(accepted(request, &v3::Rollback { apps, kept, ..rollback(api, &applied, version) }));
+    }
     let version = if let Some(version) = to {
         version
     } else {
-        let state = api.state().await?;
         let there = state.live_app(&app).ok_or_else(|| Error::no_app(&app))?;
         let before = state.good_version_before(there).ok_or_else(|| {
             Error::NotFound(
@@ -94,17 +105,37 @@ pub(crate) async fn roll_back<C: ControlPlane>(api: &Api<C>, request: &Request) 
         before.version
     };
     let applied = api.submit(request, Command::RestoreApp { app, version, pin, force }).await?;
-    let deployment_id = deployment_of(&applied).to_string();
-    let body = v3::Rollback {
-        to: time::print(version),
-        version: time::print(applied.version.unwrap_or(version)),
-        lock: taken(api, &applied),
-        deployment_id,
-    };
-    let mut response = json(StatusCode::ACCEPTED, &body);
+    Ok(accepted(request, &rollback(api, &applied, version)))
+}
+
+fn nothing_to_restore(group: &PathId, newer: &[AppId]) -> String {
+    let newer: Vec<&str> = newer.iter().map(AppId::as_str).collect();
+    if newer.is_empty() {
+        return format!("Group '{group}' has no earlier version that differs from the current one");
+    }
+    format!(
+        "Group '{group}' cannot be rolled back: its last change affected only apps without an earlier working version ({}). \
+         Remove them, or choose a version with `--to`",
+        newer.join(", ")
+    )
+}
+
+fn rollback<C: ControlPlane>(api: &Api<C>, applied: &Applied, to: Version) -> v3::Rollback {
+    v3::Rollback {
+        to: time::print(to),
+        version: time::print(applied.version.unwrap_or(to)),
+        lock: taken(api, applied),
+        deployment_id: deployment_of(applied).to_string(),
+        apps: Vec::new(),
+        kept: Vec::new(),
+    }
+}
+
+fn accepted(request: &Request, body: &v3::Rollback) -> Response {
+    let mut response = json(StatusCode::ACCEPTED, body);
     add_deployment(&mut response, &body.deployment_id);
     add_location_of(&mut response, request, &format!("/v3/deployments/{}", body.deployment_id));
-    Ok(response)
+    response
 }
 
 /// The lock that a change has taken.

@@ -249,7 +249,7 @@ fn define(state: &State, id: &AppId, update: Map<String, Value>, kind: Kind) -> 
 
 /// Reads a definition that this cluster can carry out.
 fn read(id: &AppId, definition: &Map<String, Value>, state: &State) -> Result<(AppSpec, Vec<Warning>), Problems> {
-    let (spec, warnings) = from_wire::app(id, definition, state.settings())?;
+    let (spec, warnings) = from_wire::app_in_cluster(id, definition, state)?;
     from_wire::check_granted("", &spec, state)?;
     Ok((spec, warnings))
 }

@@ -112,7 +112,7 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
             ])
             .answers(200, "The apps, by id.", Schema::of::<v3::AppSummaryList>())
             .fails(&[422]),
-        It::AppRollBack => does("Gives an app the definition again that it had at a version, and pins it there")
+        It::AppRollBack => does("Rolls an app, or all apps of a group, back to an earlier version and pins them there")
             .query(&[FORCE])
             .reads(Schema::of::<v3::RollbackRequest>())
             .answers_with(202, "It is accepted.", Schema::of::<v3::Rollback>(), &[DEPLOYMENT, LOCATION])

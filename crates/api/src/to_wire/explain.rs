@@ -160,6 +160,7 @@ fn words(fix: &Fix) -> String {
             let value = value.as_deref().map(|it| format!(" {it}")).unwrap_or_default();
             format!("without the constraint {field} {}{value}", operator.name())
         }
+        Fix::StopFirst => "minHealthy 0, so that the old instance stops first and frees its host port".to_owned(),
         Fix::Role => "nodes of any role".to_owned(),
         Fix::Parameter(parameter) => format!("without the Docker parameter {parameter}"),
     }

@@ -131,6 +131,7 @@ pub fn deployment_report(state: &State, it: &Deployment, now: Moment) -> v3::Dep
         ended_at: it.ended_at.map(time::print),
         deadline_seconds: Some(it.deadline_ms / 1000).filter(|it| *it > 0),
         rollback: it.rolls_back,
+        is_rollback: it.is_rollback,
         provenance: provenance(&it.provenance),
         changes: changes.collect(),
         waiting: match &it.outcome {
@@ -196,7 +197,9 @@ fn text(it: &str) -> Option<String> {
 pub fn version_info(state: &State, app: &App, it: &AppVersion) -> v3::VersionInfo {
     let arrival = app.arrivals.get(&it.version);
     let is_active = |id: DeploymentId| state.deployment(id).is_some_and(|it| it.is_active());
+    let has_recovered = it.version == app.current.version && state.has_recovered(app);
     let status = arrival.map(|it| match it.failed {
+        Some(Failing::Failed) if has_recovered => "succeeded",
         Some(Failing::Failed) => "failed",
         Some(Failing::RolledBack) => "rolled-back",
         Some(Failing::Superseded) => "superseded",

@@ -39,6 +39,9 @@ pub struct Deployment {
     pub deadline_seconds: Option<u64>,
     /// Whether it is rolled back when it has failed.
     pub rollback: bool,
+    /// Whether it restores earlier definitions; omitted if not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_rollback: bool,
     /// Who asked for it, and what it was made of.
     #[serde(flatten)]
     pub provenance: Provenance,

@@ -86,6 +86,12 @@ pub struct EnvironmentRequest {
     /// Whether deployments that hold one of the apps are superseded; it is 409 otherwise.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub force: Option<bool>,
+    /// Run the copies' release commands even if they could migrate a database of the base; such a request is 422 otherwise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub allow_base_migration: Option<bool>,
+    /// Copy the apps without their release commands. Takes precedence over `allowBaseMigration`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub skip_release: Option<bool>,
     /// The apps that are copied, by their ids in the base, such as `pay/api`. Those that are there already and are not named
     /// stay as they are.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

@@ -70,4 +70,19 @@ pub struct Rollback {
     /// The pin.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lock: Option<Lock>,
+    /// For a group: the apps that are rolled back. `to` is then the newest of their versions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub apps: Vec<RolledBackApp>,
+    /// For a group: the apps that stay as they are because they have no earlier version to return to.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kept: Vec<String>,
+}
+
+/// An app that the rollback of its group restores.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RolledBackApp {
+    /// The app's id.
+    pub id: String,
+    /// The version whose definition the app has again.
+    pub to: String,
 }

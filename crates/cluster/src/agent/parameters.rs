@@ -12,6 +12,7 @@ pub const PARAMETERS: &[(&str, &str)] = &[
     ("add-host", "one more line of /etc/hosts, name:address; may be repeated"),
     ("cap-drop", "take a capability away; may be repeated"),
     ("dns", "address of a name server; may be repeated"),
+    ("dns-alias", "name:target; on a named network, the container resolves name to target; may be repeated"),
     ("dns-option", "option of the resolver; may be repeated"),
     ("dns-search", "search domain; may be repeated"),
     ("entrypoint", "program in place of the image's entrypoint"),
@@ -70,6 +71,8 @@ pub fn check_parameter(key: &str, value: &str) -> Result<(), ParameterError> {
             (!matches!(value, "true" | "false")).then_some("'true' or 'false'")
         }
         "add-host" => (!value.contains(':')).then_some("of the form 'name:address'"),
+        "dns-alias" => (!value.split_once(':').is_some_and(|(name, target)| is_name(name) && is_name(target)))
+            .then_some("of the form 'name:target'"),
         "label" => match value.split_once('=') {
             _ if value.starts_with("ekiden.") => Some("a label outside 'ekiden.', which Ekiden sets itself"),
             Some((name, _)) if !name.is_empty() => None,

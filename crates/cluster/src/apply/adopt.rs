@@ -23,7 +23,10 @@ impl Changing<'_> {
         if self.is_change(&target) {
             // To go back would end them.
             let terms = Terms { rolls_back: Some(false), ..Terms::default() };
-            self.deploy(Targets { terms, ..Targets::of(vec![target]) }, false)?;
+            let mut targets = Targets { terms, ..Targets::of(vec![target]) };
+            // The containers are running, so their release command has already succeeded.
+            targets.jobs.incidental.insert(id.clone());
+            self.deploy(targets, false)?;
         }
         for Adoption { version, spec, orphans } in adoptions {
             let Some(run) = self.version_with(id, version, spec) else { continue };

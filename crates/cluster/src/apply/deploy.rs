@@ -2,11 +2,12 @@
 //! and how it goes from step to step.
 
 use super::Changing;
+use super::job_plan::JobPlan;
 use super::versions::held_at;
 use crate::command::{Expect, Rejected, Scaling, Terms};
 use crate::event::Event;
 use crate::layers::{self, CHAIN_MAX, Overlay};
-use crate::level::PACES;
+use crate::level::{GROUP_ROLLBACKS, PACES};
 use crate::model::{
     AppId, AppSpec, Arrival, Change, Closeness, Deployment, DeploymentId, GroupSpec, Instance, Outcome, PathId, Policy,
     Provenance, Version,
@@ -40,6 +41,11 @@ impl Target {
         }
     }
 
+    /// Returns the new definition, if the target has one.
+    pub(super) fn spec(&self) -> Option<&AppSpec> {
+        if let Self::Spec(spec, _) = self { Some(spec) } else { None }
+    }
+
     /// Whether the app keeps its names, its volumes, its ports and what it depends on.
     pub(super) const fn keeps_definition(&self) -> bool {
         matches!(self, Self::Scaled(..) | Self::Restart(_))
@@ -59,11 +65,21 @@ pub(super) struct Targets {
     pub(super) terms: Terms,
     /// Its app is pinned anew: the pin that it has is not in the way.
     pub(super) repins: bool,
+    /// They restore earlier definitions, which runs no job that has already succeeded for them.
+    pub(super) is_rollback: bool,
+    pub(super) jobs: JobPlan,
 }
 
 impl Targets {
     pub(super) fn of(apps: Vec<Target>) -> Self {
         Self { apps, ..Self::default() }
+    }
+
+    /// Adds targets in place of any that the same apps have.
+    pub(super) fn replace(&mut self, targets: Vec<Target>) {
+        let targets: BTreeMap<AppId, Target> = targets.into_iter().map(|it| (it.app().clone(), it)).collect();
+        self.apps.retain(|it| !targets.contains_key(it.app()));
+        self.apps.extend(targets.into_values());
     }
 }
 
@@ -74,6 +90,8 @@ pub(super) struct Inherited {
     pub(super) changes: Vec<(AppId, Change)>,
     /// What their apps are brought to now; absent: nothing yet.
     pub(super) aims: BTreeMap<AppId, Option<Version>>,
+    /// The deployments that hand over their apps and keep observing.
+    pub(super) predecessors: Vec<DeploymentId>,
 }
 
 impl Changing<'_> {
@@ -119,7 +137,7 @@ impl Changing<'_> {
     }
 
     pub(super) fn active(&self, id: DeploymentId) -> Result<Arc<Deployment>, Rejected> {
-        let active = self.state.deployments.get(&id).filter(|it| it.is_active());
+        let active = self.state.deployments.get(&id).filter(|it| it.is_active() && it.observes_until.is_none());
         active.cloned().ok_or(Rejected::NoDeployment { deployment: id })
     }
 
@@ -128,6 +146,9 @@ impl Changing<'_> {
         self.keep_service_ports(&mut targets);
         self.keep_digests(&mut targets);
         self.keep_addresses(&mut targets)?;
+        self.sync_release_jobs(&mut targets)?;
+        let scaled_while_blocked = self.scaled_while_blocked(&targets);
+        self.plan_jobs(&mut targets)?;
         self.check_paths(&targets)?;
         self.check_persistent_volumes(&targets)?;
         self.check_external_volumes(&targets)?;
@@ -139,14 +160,19 @@ impl Changing<'_> {
         let held = targets.apps.iter().filter_map(|it| Some((it, self.state.apps.get(it.app())?.deployment?)));
         let matters = |it: &Target| targets.is_order || self.is_change(it);
         let holders: BTreeSet<DeploymentId> = held.filter(|it| matters(it.0)).map(|it| it.1).collect();
-        if !force && holders.iter().any(|it| !self.is_sleep(*it)) {
+        let observers: BTreeMap<DeploymentId, _> =
+            holders.iter().filter(|_| !force).filter_map(|it| Some((*it, self.min_live_ends(*it)?))).collect();
+        let yields = |it: DeploymentId| {
+            observers.contains_key(&it) || self.is_sleep(it) || self.fixes_port_conflict(it, &targets)
+        };
+        if !force && !holders.iter().copied().all(yields) {
             return Err(Rejected::Locked { deployments: holders.into_iter().collect() });
         }
         let max = self.state.settings.max_deployments;
         if self.state.active.len() >= max as usize && !force {
             return Err(Rejected::TooManyDeployments { max });
         }
-        let mut inherited = Inherited::default();
+        let mut inherited = Inherited { predecessors: observers.keys().copied().collect(), ..Inherited::default() };
         for holder in holders.iter().filter_map(|it| self.state.deployments.get(it)) {
             inherited.changes.extend(self.unfinished(holder));
             inherited.aims.extend(self.aims_of(holder));
@@ -155,7 +181,14 @@ impl Changing<'_> {
         self.put_off_sleep(&targets.apps.iter().map(|it| it.app().clone()).collect());
         let id = self.next_deployment();
         for holder in holders {
-            self.end_deployment(holder, Outcome::Superseded { by: id });
+            match observers.get(&holder) {
+                Some(until) => self.hand_over(holder, *until),
+                None => self.end_deployment(holder, Outcome::Superseded { by: id }),
+            }
+        }
+        for (app, instances) in scaled_while_blocked.iter().filter(|it| !targets.jobs.unblocks(&it.0)) {
+            self.scale_fallback(app, *instances);
+            inherited.aims.remove(app);
         }
         self.deploy_as(id, targets, inherited, &steps);
         Ok(())
@@ -216,6 +249,22 @@ impl Changing<'_> {
             // One app that depends on what it did is the only step, and in no circle that it was not in.
             return Ok(BTreeMap::from([(target.app().clone(), 1)]));
         }
+        let overlay = self.overlay(targets, carried, &targets.jobs.awaited);
+        let depths = layers::depths(self.state, &overlay).map_err(|layers::Cycle| Rejected::Cyclic)?;
+        if let Some((app, length)) = depths.longest.filter(|it| it.1 > CHAIN_MAX && self.changes_chains(targets)) {
+            return Err(Rejected::TooDeep { app, length, max: CHAIN_MAX });
+        }
+        let apps = depths.apps;
+        Ok(overlay.apps.keys().map(|it| (it.clone(), apps.get(it).map_or(0, |depth| depth + 1))).collect())
+    }
+
+    /// Returns the dependencies of apps and groups after the change. `awaited` has the jobs that its apps wait for.
+    pub(super) fn overlay<'a>(
+        &'a self,
+        targets: &'a Targets,
+        carried: &[(AppId, Change)],
+        awaited: &'a BTreeMap<AppId, BTreeSet<AppId>>,
+    ) -> Overlay<'a> {
         let mut overlay = Overlay::default();
         for (app, change) in carried {
             if let Some(record) = self.state.apps.get(app) {
@@ -234,12 +283,10 @@ impl Changing<'_> {
             overlay.apps.insert(target.app().clone(), dependencies);
         }
         overlay.groups = targets.groups.iter().map(|(path, spec)| (path.clone(), spec.as_ref())).collect();
-        let depths = layers::depths(self.state, &overlay).map_err(|layers::Cycle| Rejected::Cyclic)?;
-        if let Some((app, length)) = depths.longest.filter(|it| it.1 > CHAIN_MAX && self.changes_chains(targets)) {
-            return Err(Rejected::TooDeep { app, length, max: CHAIN_MAX });
-        }
-        let apps = depths.apps;
-        Ok(overlay.apps.keys().map(|it| (it.clone(), apps.get(it).map_or(0, |depth| depth + 1))).collect())
+        let carried = carried.iter().filter(|(app, _)| !targets.apps.iter().any(|it| it.app() == app));
+        let carried = carried.filter_map(|(app, _)| Some((app.clone(), self.state.app(app)?.awaited_jobs()?)));
+        overlay.awaited = carried.chain(awaited.iter().map(|(app, jobs)| (app.clone(), jobs))).collect();
+        overlay
     }
 
     /// Whether anything depends on what it did not depend on before: who does not is not held to what others have made
@@ -280,14 +327,16 @@ impl Changing<'_> {
         let mut changes: BTreeMap<AppId, Change> = BTreeMap::new();
         for target in targets.apps {
             let insists = targets.is_order && !inherited.changes.iter().any(|(app, _)| app == target.app());
-            let app = insists.then(|| target.app().clone());
+            let app = (insists && !targets.jobs.runs.contains_key(target.app())).then(|| target.app().clone());
             let changed = self.retarget(target, &arrival, version, &aims);
             changes.extend(changed.or_else(|| self.bring_again(&app?, &arrival)));
         }
-        if undo {
+        for (app, change) in &mut changes {
             // What a job has done is not undone by doing what it did before.
-            for it in changes.values_mut() {
-                it.runs = false;
+            change.runs = targets.jobs.runs.get(app).copied().unwrap_or(change.runs && !undo);
+            if let Some(jobs) = targets.jobs.awaited.get(app) {
+                change.awaits_jobs = targets.jobs.unblocks(app);
+                self.block(app, jobs, change.awaits_jobs);
             }
         }
         let changed = !changes.is_empty();
@@ -295,7 +344,7 @@ impl Changing<'_> {
         for (app, change) in inherited.changes {
             if let Some(record) = self.state.apps.get(&app).filter(|_| !changes.contains_key(&app)) {
                 // One that is on its way to this very version goes on.
-                let held = held_at(record.removing, aims.get(&app), record.current.version);
+                let held = held_at(record, aims.get(&app));
                 let held = Some(held).filter(|it| it.at != Some(record.current.version));
                 self.change_app(&app, |app| {
                     (app.deployment, app.held) = (Some(id), held);
@@ -340,6 +389,9 @@ impl Changing<'_> {
             failures: imbl::OrdMap::new(),
             provenance,
             paused: None,
+            is_rollback: targets.is_rollback && self.state.level() >= GROUP_ROLLBACKS,
+            observes_until: None,
+            predecessors: inherited.predecessors,
         };
         self.applied.deployment = Some(id);
         if changed || !deployment.groups.is_empty() {
@@ -382,7 +434,7 @@ impl Changing<'_> {
                         app.begin_anew();
                     }
                 });
-                if runs {
+                if runs && self.state.app(&app).is_some_and(|it| !it.is_blocked()) {
                     self.run_deployed(&app, deployment.id);
                 }
             }

@@ -5,7 +5,7 @@ use super::deploy::{Target, Targets};
 use crate::command::{Order, Rejected};
 use crate::environments::Changed;
 use crate::event::Event;
-use crate::level::{ADDRESSES, RESTS};
+use crate::level::{ADDRESSES, PROJECT_PREVIEWS, RESTS};
 use crate::model::{
     AppId, ENVIRONMENT_MS_MAX, ENVIRONMENT_NOTICE_MS, ENVIRONMENTS_MAX, Environment, EnvironmentTerms, GroupSpec,
     LockEnd, Moment, PathId, PortRange, PortSpec, Rest, WantedHostPort,
@@ -129,7 +129,7 @@ impl Changing<'_> {
             if !self.state.has_group(base) {
                 return Err(Rejected::NoGroup { group: base.clone() });
             }
-            if base.covers(path.as_str()) {
+            if base.covers(path.as_str()) && (base.is_root() || self.state.level() < PROJECT_PREVIEWS) {
                 return no(format!("it would lie in its own base '{base}'"));
             }
         }
@@ -352,6 +352,11 @@ impl Changing<'_> {
                 spec.run.addresses = addresses;
             }
         }
+        // A new address runs no job, except the release command of an app that may have got its own database. When a
+        // service is removed, the new address is the base's, which must not be migrated.
+        let removes = targets.apps.iter().any(|it| matches!(it, Target::Removed(_)));
+        let incidental = anew.iter().filter(|it| removes || it.spec().is_some_and(|it| it.policy.is_job()));
+        targets.jobs.incidental.extend(incidental.map(|it| it.app().clone()));
         targets.apps.extend(anew);
         Ok(())
     }

@@ -284,6 +284,10 @@ impl Changing<'_> {
         if !deployment.is_turn_of(app) || !rollout::is_settled(self.state, record) {
             return false;
         }
+        if let Some(job) = record.awaited_jobs().and_then(|it| it.first()).filter(|_| change.awaits_jobs) {
+            self.fail(id, format!("job {job} did not succeed, so the new version of {app} was not started"));
+            return true;
+        }
         let change = Change { settled: true, pace: self.pace(record, change), ..change.clone() };
         let (record, mut deployment) = (App::clone(record), Deployment::clone(deployment));
         if record.removing {
@@ -374,7 +378,11 @@ impl Changing<'_> {
         if self.state.fails_at(&deployment).is_none_or(|it| it > self.now()) {
             return false;
         }
-        self.fail(id, reason);
+        if deployment.observes_until.is_some() {
+            self.finish_observing(&deployment);
+        } else {
+            self.fail(id, reason);
+        }
         true
     }
 

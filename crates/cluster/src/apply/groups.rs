@@ -80,7 +80,7 @@ impl Changing<'_> {
         targets.apps.extend(then.map(|it| Target::Spec(Box::new(it.spec.clone()), None)));
         let inside = self.state.groups.values().filter(|it| group.covers(it.id.as_str()) && !is_apart(&it.id));
         targets.groups = inside.map(|it| (it.id.clone(), it.at(version).cloned())).collect();
-        self.deploy(targets, force)
+        self.deploy(Targets { is_rollback: true, ..targets }, force)
     }
 
     pub(super) fn remove_group(&mut self, group: &PathId, force: bool) -> Result<(), Rejected> {

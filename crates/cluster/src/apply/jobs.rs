@@ -2,6 +2,7 @@
 
 use super::Changing;
 use crate::event::Event;
+use crate::level::JOB_GATES;
 use crate::model::{
     App, AppId, DeploymentId, End, EndKind, Goal, Instance, JobTerms, RunCause, RunEnd, RunOutcome, StopReason,
     Timestamp, Version,
@@ -79,7 +80,8 @@ impl Changing<'_> {
     fn begin_run(&mut self, id: &AppId, cause: RunCause) {
         let now = (self.time(), self.now());
         self.change_app(id, |app| {
-            let version = app.current.version;
+            // A scheduled job that is blocked keeps running its previous version.
+            let version = app.aim().filter(|_| app.is_blocked()).unwrap_or(&app.current).version;
             Arc::make_mut(app.runs.get_or_insert_default()).begin(cause, version, now);
             app.begin_anew();
         });
@@ -117,7 +119,7 @@ impl Changing<'_> {
     /// Ends the run that is under way, and the deployment that waits for it, unless all went well.
     pub(super) fn end_run(&mut self, id: &AppId, tried: Tried) {
         let Some(app) = self.state.apps.get(id) else { return };
-        let Some(run) = app.run() else { return };
+        let Some(run) = app.run().cloned() else { return };
         let Tried { outcome, exit_code, message, .. } = tried;
         let waits = |it: &DeploymentId| {
             let deployment = self.state.deployments.get(it).filter(|it| it.is_active() && it.is_turn_of(id));
@@ -132,6 +134,9 @@ impl Changing<'_> {
             }
         });
         self.tell_last_run(id);
+        if outcome == RunOutcome::Succeeded {
+            self.unblock_after(id, &run);
+        }
         if let Some(deployment) = deployment {
             self.fail(deployment, reason);
         }
@@ -139,7 +144,10 @@ impl Changing<'_> {
 }
 
 /// What became of the try of a job whose instance ends so, if it does by itself.
-pub(super) fn tried(app: &App, instance: &Instance, end: &End) -> Option<Tried> {
+pub(super) fn tried(app: &App, instance: &Instance, end: &End, level: u32) -> Option<Tried> {
+    if level >= JOB_GATES && end.kind == EndKind::NotStarted && can_never_start(&end.message) {
+        return (app.is_job() && instance.goal == Goal::Run).then(|| Tried::failed(end.message.clone()));
+    }
     let by_itself = app.is_job() && instance.goal == Goal::Run;
     by_itself.then(|| Tried {
         outcome: if end.kind == EndKind::Finished { RunOutcome::Succeeded } else { RunOutcome::Failed },
@@ -147,4 +155,9 @@ pub(super) fn tried(app: &App, instance: &Instance, end: &End) -> Option<Tried> 
         exit_code: end.exit_code,
         message: end.message.clone(),
     })
+}
+
+/// Whether Docker's error means that the image lacks the program or the user, which no later attempt can change.
+fn can_never_start(message: &str) -> bool {
+    ["exec: ", "exec format error", "unable to find user", "unable to find group"].iter().any(|it| message.contains(it))
 }

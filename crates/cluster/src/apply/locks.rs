@@ -45,25 +45,29 @@ impl Changing<'_> {
         Ok(())
     }
 
-    pub(super) fn restore_app(
+    pub(super) fn restore_apps(
         &mut self,
-        id: &AppId,
-        version: Version,
-        pin: Option<LockTerms>,
+        apps: &[(AppId, Version)],
+        pin: Option<&LockTerms>,
         force: bool,
     ) -> Result<(), Rejected> {
-        let app = self.live_app(id)?;
-        let then = app.versions.get(&version).ok_or_else(|| Rejected::NoAppVersion { app: id.clone(), version })?;
-        let mut spec = then.spec.clone();
-        // How much is needed has nothing to do with what was wrong.
-        spec.instances = app.current.spec.instances;
-        if pin.is_some() {
-            self.check_lock(&PathId::from(id))?;
+        let mut targets = Targets { repins: pin.is_some(), is_rollback: true, ..Targets::default() };
+        for (id, version) in apps {
+            let app = self.live_app(id)?;
+            let missing = || Rejected::NoAppVersion { app: id.clone(), version: *version };
+            let mut spec = app.versions.get(version).ok_or_else(missing)?.spec.clone();
+            // How much is needed has nothing to do with what was wrong.
+            spec.instances = app.current.spec.instances;
+            if pin.is_some() {
+                self.check_lock(&PathId::from(id))?;
+            }
+            targets.apps.push(Target::Spec(Box::new(spec), None));
         }
-        let targets = Targets::of(vec![Target::Spec(Box::new(spec), None)]);
-        self.deploy(Targets { repins: pin.is_some(), ..targets }, force)?;
+        self.deploy(targets, force)?;
         if let Some(terms) = pin {
-            self.pin_at(id, version, terms);
+            for (id, version) in apps {
+                self.pin_at(id, *version, terms.clone());
+            }
         }
         Ok(())
     }

@@ -29,6 +29,7 @@ impl Changing<'_> {
         // Without them, what is asked for again would differ from what is there.
         self.keep_service_ports(&mut targets);
         self.keep_addresses(&mut targets)?;
+        self.sync_release_jobs(&mut targets)?;
         if let Some(id) = self.same_under_way(&targets.apps) {
             self.applied.deployment = Some(id);
         } else {

@@ -5,6 +5,7 @@
 //! and no instance is missing meanwhile.
 
 use super::Changing;
+use super::versions::held_at;
 use crate::command::Rejected;
 use crate::event::Event;
 use crate::model::{App, AppId, Change, Deployment, DeploymentId, Held, Pause};
@@ -57,6 +58,6 @@ impl Changing<'_> {
         let n = there.map(|(_, members, _)| members.ids().len() as u32).sum();
         // A version that was forgotten meanwhile is no loss: none of its instances is left.
         let before = change.before.filter(|it| app.versions.contains_key(it));
-        Held { at: Some(before.unwrap_or(app.current.version)), keeps: Some(n) }
+        Held { at: before.or(held_at(app, None).at).or(app.removing.then_some(app.current.version)), keeps: Some(n) }
     }
 }

@@ -135,7 +135,7 @@ impl Changing<'_> {
             Goal::Run => {}
         }
         let app = self.state.apps.get(&instance.app);
-        let tried = app.and_then(|it| jobs::tried(it, instance, &end));
+        let tried = app.and_then(|it| jobs::tried(it, instance, &end, self.state.level()));
         let message = end.message.clone();
         let ended = Instance { condition: Condition::Ended(end), message, ..instance.clone() };
         let ended = self.put_instance(ended);

@@ -2,8 +2,9 @@
 
 use super::Changing;
 use super::deploy::{Target, Targets};
-use crate::command::Rejected;
+use crate::command::{Principal, Rejected};
 use crate::event::Event;
+use crate::level::PROJECT_PREVIEWS;
 use crate::model::{
     AppId, PathId, SEALED_BYTES_MAX, SECRET_VERSIONS_KEPT, SECRETS_MAX, Sealed, Secret, SecretValue, Version,
 };
@@ -34,7 +35,11 @@ impl Changing<'_> {
         let version = if users.is_empty() {
             self.new_version()
         } else {
-            self.deploy(Targets::of(users.into_iter().map(Target::Restart).collect()), force)?;
+            let mut targets = Targets::of(users.iter().cloned().map(Target::Restart).collect());
+            // A job gets the new value for its next run, and does not run now.
+            let is_job = |it: &AppId| self.state.live_app(it).is_some_and(|it| it.current.spec.policy.is_job());
+            targets.jobs.incidental = users.into_iter().filter(is_job).collect();
+            self.deploy(targets, force)?;
             // That of the deployment: its instances have this value.
             self.state.newest_version
         };
@@ -84,11 +89,40 @@ impl Changing<'_> {
     pub(super) fn check_secrets(&self, targets: &Targets) -> Result<(), Rejected> {
         for target in &targets.apps {
             let Target::Spec(spec, _) = target else { continue };
-            let is_there = |it: &&PathId| self.state.secrets.contains_key(*it) && Secret::is_for(it, &spec.id);
-            if let Some(path) = spec.run.secrets.values().find(|it| !is_there(it)) {
-                return Err(Rejected::SecretMissing { app: spec.id.clone(), path: path.clone() });
+            for path in spec.run.secrets.values() {
+                if !self.state.secrets.contains_key(path) {
+                    return Err(Rejected::SecretMissing { app: spec.id.clone(), path: path.clone() });
+                }
+                if !self.may_use_secret(&spec.id, path, targets) {
+                    return Err(Rejected::SecretOutOfScope { app: spec.id.clone(), path: path.clone() });
+                }
             }
         }
         Ok(())
+    }
+
+    /// Whether the caller may give `secret` to `app`.
+    ///
+    /// A release job may use its app's secrets. An app in a preview may use the secrets of its counterpart in the base, if
+    /// the caller's token covers that counterpart.
+    fn may_use_secret(&self, app: &AppId, secret: &PathId, targets: &Targets) -> bool {
+        if Secret::is_for(secret, app) {
+            return true;
+        }
+        if self.state.level() < PROJECT_PREVIEWS {
+            return false;
+        }
+        // Such a job has been generated from its app, which is checked as well.
+        let is_generated = app.release_owner().is_some_and(|owner| {
+            let mut specs = targets.apps.iter().filter_map(Target::spec);
+            specs.any(|it| it.id == owner && it.release_command().is_some())
+        });
+        let scope = match &self.principal {
+            Principal::User { token: Some(sum), .. } => self.state.token(*sum).map(|it| &it.scope),
+            _ => None,
+        };
+        let is_inherited =
+            |base: AppId| Secret::is_for(secret, &base) && scope.is_none_or(|it| it.covers(base.as_str()));
+        is_generated || self.state.base_ids(app).any(is_inherited)
     }
 }

@@ -39,12 +39,15 @@ impl Changing<'_> {
             Some(match change.from {
                 None => Target::Removed(app.clone()),
                 Some(version) => {
-                    let before = record.versions.get(&version)?;
+                    // A version that never started is nothing to go back to.
+                    let mut earlier = record.versions.range(..=version).rev().map(|(_, it)| it);
+                    let released = earlier.find(|it| !record.gate.blocked.contains_key(&it.version));
+                    let before = record.versions.get(&version).map(|it| released.unwrap_or(it))?;
                     Target::Spec(Box::new(before.spec.clone()), Some(before.run))
                 }
             })
         });
-        let mut targets = Targets { undo: true, ..Targets::of(targets.collect()) };
+        let mut targets = Targets { undo: true, is_rollback: true, ..Targets::of(targets.collect()) };
         let unchanged_since = |path: &PathId| {
             self.state
                 .groups
@@ -53,6 +56,8 @@ impl Changing<'_> {
                 .is_some_and(|it| it.0 == deployment.version)
         };
         targets.groups = deployment.groups.iter().filter(|(path, _)| unchanged_since(path)).cloned().collect();
+        self.sync_release_jobs(&mut targets)?;
+        self.plan_jobs(&mut targets)?;
         self.check_paths(&targets)?;
         self.check_external_volumes(&targets)?;
         Ok(targets)
@@ -61,7 +66,7 @@ impl Changing<'_> {
     /// Ends the deployment by a new one with these targets.
     pub(super) fn revert(&mut self, deployment: &Deployment, targets: Targets, by: DeploymentId, outcome: Outcome) {
         let changes: Vec<_> = self.unfinished(deployment).into_iter().filter(|(_, it)| it.carried).collect();
-        let inherited = Inherited { aims: self.aims_of(deployment), changes };
+        let inherited = Inherited { aims: self.aims_of(deployment), changes, predecessors: Vec::new() };
         self.end_deployment(deployment.id, outcome);
         // What was there before had no cycle, unless others have made one since: then there is no order to keep.
         let steps = self.steps(&targets, &inherited.changes).unwrap_or_default();

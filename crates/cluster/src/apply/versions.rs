@@ -3,9 +3,10 @@
 use super::Changing;
 use super::deploy::Target;
 use crate::event::Event;
+use crate::level::{GROUP_ROLLBACKS, JOB_GATES};
 use crate::model::{
-    App, AppId, AppSpec, AppVersion, Arrival, Backoff, Change, Closeness, Failing, Held, SCHEDULE_LABEL, ShunnedNodes,
-    Standing, Version,
+    App, AppId, AppSpec, AppVersion, Arrival, Backoff, Change, Closeness, Failing, Held, JobGate, SCHEDULE_LABEL,
+    ShunnedNodes, Standing, Version,
 };
 use crate::pattern::Patterns;
 use imbl::{OrdMap, OrdSet};
@@ -46,6 +47,7 @@ impl Changing<'_> {
             pod,
             replaces,
             runs: false,
+            awaits_jobs: false,
             carried: false,
             before: None,
             began: None,
@@ -84,7 +86,7 @@ impl Changing<'_> {
         let next = Arc::new(next);
         let replaces = before.as_ref().is_some_and(|it| it.current.run != next.run);
         let held = match &before {
-            Some(before) => held_at(before.removing, aims.get(&before.id), before.current.version),
+            Some(before) => held_at(before, aims.get(&before.id)),
             None => Held::default(),
         };
         // One with a schedule runs when it is time, or somebody says so.
@@ -94,15 +96,25 @@ impl Changing<'_> {
         let runs = runs && (is_restart || !has_schedule && (replaces || was_idle));
         self.count_service_ports(before.as_deref(), Some(&next.spec));
         let id = next.spec.id.clone();
+        let level = self.state.level();
+        let has_recovered = level >= GROUP_ROLLBACKS && before.as_ref().is_some_and(|it| self.state.has_recovered(it));
+        // Times of its schedule that passed while a job was suspended are not made up for.
+        let resumed_at = (level >= JOB_GATES && was_idle && has_schedule).then(|| self.time());
         // Nobody else shall hold it while it is changed, or all of it is copied.
         if before.map(drop).is_some() {
             self.change_app(&id, |app| {
+                if has_recovered {
+                    app.forget_failed_deployment();
+                }
+                if let Some(time) = resumed_at {
+                    Arc::make_mut(app.runs.get_or_insert_default()).ticked = time;
+                }
                 if app.current.configured != next.configured {
                     app.begin_anew();
                 }
                 app.versions.insert(version, Arc::clone(&next));
                 Arc::make_mut(&mut app.arrivals).insert(version, arrival.clone());
-                app.current = Arc::clone(&next);
+                (app.current, app.gate.fallback) = (Arc::clone(&next), None);
                 (app.deployment, app.held, app.removing) = (Some(deployment), Some(held), false);
             });
             self.forget_old_versions(&id);
@@ -123,6 +135,7 @@ impl Changing<'_> {
                 shunned: ShunnedNodes::default(),
                 standing: Standing::default(),
                 runs: None,
+                gate: JobGate::default(),
             });
         }
         let pod = next.spec.run.pod.is_some();
@@ -142,7 +155,7 @@ impl Changing<'_> {
         let pod = app.current.spec.run.pod.is_some();
         let runs = app.is_job();
         self.change_app(id, |app| {
-            (app.deployment, app.held) = (Some(arrival.deployment), Some(Held { at: Some(version), keeps: None }));
+            (app.deployment, app.held) = (Some(arrival.deployment), Some(held_at(app, None)));
             app.begin_anew();
             app.take_over(arrival);
         });
@@ -152,6 +165,7 @@ impl Changing<'_> {
             pod,
             replaces,
             runs,
+            awaits_jobs: false,
             carried: false,
             before: None,
             began: None,
@@ -215,6 +229,7 @@ impl Changing<'_> {
             self.change_app(id, |app| {
                 for it in &old {
                     app.versions.remove(it);
+                    app.gate.blocked.remove(it);
                 }
                 Arc::make_mut(&mut app.arrivals).retain(|it, _| !old.contains(it));
             });
@@ -242,7 +257,8 @@ impl Difference {
 }
 
 /// What an app stays at until its turn comes: what it is brought to now, and nothing for one that was on its way out.
-pub(super) fn held_at(removing: bool, aim: Option<&Option<Version>>, current: Version) -> Held {
-    let at = if removing { None } else { aim.copied().unwrap_or(Some(current)) };
+pub(super) fn held_at(app: &App, aim: Option<&Option<Version>>) -> Held {
+    let runnable = if app.is_blocked() { app.gate.fallback } else { Some(app.current.version) };
+    let at = if app.removing { None } else { aim.copied().unwrap_or(runnable) };
     Held { at, keeps: None }
 }

@@ -3,7 +3,7 @@
 use super::{
     AppId, Arrival, CheckPort, Constraint, DeploymentId, EndKind, Evidence, Fetch, HealthCheck, HealthKind, InstanceId,
 };
-use super::{Import, Version, Volume, is_job};
+use super::{Import, JobGate, Version, Volume, is_job};
 use super::{Moment, NodeId, PathId, Pod, ReadinessCheck, Resources, Runs, Shared, ShunnedNodes, Standing, Timestamp};
 use crate::pattern::Patterns;
 use imbl::{OrdMap, OrdSet};
@@ -49,6 +49,9 @@ pub struct App {
     /// Its runs, where it is a job and there were any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub runs: Option<Arc<Runs>>,
+    /// Its versions that may not start because a release command or another job has not succeeded.
+    #[serde(default, skip_serializing_if = "JobGate::is_open")]
+    pub gate: JobGate,
 }
 
 /// What an app stays at while its deployment is busy with those that it depends on, or is paused.
@@ -456,6 +459,15 @@ impl App {
     pub(crate) fn take_over(&mut self, by: &Arrival) {
         if let Some(arrival) = Arc::make_mut(&mut self.arrivals).get_mut(&self.current.version) {
             (arrival.deployment, arrival.failed) = (by.deployment, None);
+        }
+    }
+
+    /// Marks the desired version as good although its deployment failed.
+    pub(crate) fn forget_failed_deployment(&mut self) {
+        for version in [self.current.version, self.current.configured] {
+            if let Some(arrival) = Arc::make_mut(&mut self.arrivals).get_mut(&version) {
+                arrival.failed = None;
+            }
         }
     }
 

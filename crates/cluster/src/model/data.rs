@@ -16,6 +16,9 @@ pub const DUMP_LABEL: &str = "EKIDEN_DUMP";
 /// The label with the command line that reads from its input what [`DUMP_LABEL`] wrote.
 pub const RESTORE_LABEL: &str = "EKIDEN_RESTORE";
 
+/// The start of the command line under which taking a snapshot is logged.
+pub const SNAPSHOT_COMMAND: &str = "ekiden data snapshot ";
+
 /// The newest of a name.
 const LATEST: &str = "latest";
 

@@ -47,6 +47,15 @@ pub struct Deployment {
     /// It does nothing until it is told to go on.
     #[serde(default)]
     pub paused: Option<Pause>,
+    /// Whether it restores earlier definitions.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_rollback: bool,
+    /// Set once a later deployment has taken over its apps: it succeeds at this time, unless a new instance fails first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observes_until: Option<Moment>,
+    /// The deployments that handed their apps to this one and are still observing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub predecessors: Vec<DeploymentId>,
 }
 
 /// What a deployment does to one app.
@@ -63,6 +72,9 @@ pub struct Change {
     /// Whether the app is a job that is run by it: its part is done when that run has succeeded.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub runs: bool,
+    /// Whether the new version is blocked until jobs of this deployment have succeeded.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_jobs: bool,
     /// Whether another deployment began it, which this one took over from: it is finished, and not rolled back.
     #[serde(default)]
     pub carried: bool,
@@ -179,7 +191,12 @@ impl Deployment {
 
     /// When it has failed if nothing comes closer till then; absent: never. What is deleted stays deleted: a
     /// deployment that is busy with that waits as long as it takes; and so does one that is paused.
+    ///
+    /// For a deployment that only observes, this is when it succeeds.
     pub fn due(&self) -> Option<Moment> {
+        if self.observes_until.is_some() {
+            return self.observes_until.filter(|_| self.is_active());
+        }
         let removes = || self.changes.values().any(|it| it.to.is_none() && !it.settled);
         let fails = self.deadline_ms > 0 && self.is_active() && self.paused.is_none() && !removes();
         fails.then(|| self.progress_at.plus_ms(self.deadline_ms).plus_ms(self.live_ms))

@@ -28,6 +28,7 @@ mod orphan;
 mod perf_report;
 mod pod;
 mod release;
+mod release_command;
 mod resources;
 mod revoked;
 mod run_policy;
@@ -49,7 +50,10 @@ pub use arrival::{Arrival, Asker, Build, Commit, Failing, Pause, Provenance};
 pub use comparison::Comparison;
 pub use constraint::{Constraint, Operator};
 pub use cordon::{Cordon, CordonTerms};
-pub use data::{DATA_LABEL, DUMP_LABEL, DataSnapshot, NoSnapshotName, RESTORE_LABEL, SnapshotName, wrong_data_labels};
+pub use data::{
+    DATA_LABEL, DUMP_LABEL, DataSnapshot, NoSnapshotName, RESTORE_LABEL, SNAPSHOT_COMMAND, SnapshotName,
+    wrong_data_labels,
+};
 pub use deployment::{Change, Closeness, Deployment, FAILURES_KEPT, Outcome, Pace};
 pub use environment::{
     ENVIRONMENT_MS_MAX, ENVIRONMENT_NOTICE_MS, ENVIRONMENTS_MAX, Environment, EnvironmentTerms, Rest,
@@ -81,6 +85,7 @@ pub use orphan::{Footprint, Orphan, OrphanReason, Stranger};
 pub use perf_report::{PERF_REPORT_BYTES_MAX, PERF_REPORTS_KEPT, PERF_REPORTS_MAX, PerfReport};
 pub use pod::{Mount, Pod, PodCommand, PodContainer, PodVolume};
 pub use release::{RELEASE_BYTES_MAX, RELEASES_KEPT, RELEASES_MAX, Release};
+pub use release_command::{APP_ONLY_PARAMETERS, JobGate, RELEASE_COMMAND_LABEL, RELEASE_EXEC_LABEL, ReleaseCommand};
 pub use resources::Resources;
 pub use revoked::REVOKED_FOR_MS;
 pub(crate) use revoked::Revoked;

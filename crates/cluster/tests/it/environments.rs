@@ -1,7 +1,7 @@
 //! Environments: copies beside their originals, who finds whom, and that nothing is left.
 
 use crate::support::{Cluster, app, id, image};
-use cluster::copies::{CopyWish, copies};
+use cluster::copies::{CopyWish, ReleaseMode, copies};
 use cluster::level::LEVEL;
 use cluster::*;
 use serde_json::Value;
@@ -39,7 +39,7 @@ fn staging() -> Cluster {
 fn up(cluster: &mut Cluster, to: &str, apps: &[(&str, &str)]) -> Result<Applied, Rejected> {
     let wish = |image: &str| CopyWish { image: Some(image.to_owned()), ..CopyWish::default() };
     let wishes = apps.iter().map(|(app, image)| (id(app), wish(image))).collect();
-    let apps = copies(&cluster.state, &path("/staging"), &path(to), &wishes, false).unwrap();
+    let apps = copies(&cluster.state, &path("/staging"), &path(to), &wishes, false, ReleaseMode::default()).unwrap();
     put(cluster, to, apps)
 }
 
@@ -300,7 +300,6 @@ fn an_environment_takes_nothing_over_and_lies_in_no_other() {
         ("/", "everything is in it"),
         ("/staging/pay", "it is a group already"),
         ("/previews", "it is a group already"),
-        ("/staging/x", "it would lie in its own base '/staging'"),
         ("/previews/pr-1/x", "it would lie in '/previews/pr-1'"),
         ("/staging/pay/api", "An app with the path"),
     ] {
@@ -404,7 +403,7 @@ fn a_copy_is_in_nobody_s_way() {
     let env = [("B", "3"), ("C", "4")].map(text).into();
     let wish = CopyWish { env, ..CopyWish::default() };
     let wishes = BTreeMap::from([(id("shop"), wish), (id("pay/api"), CopyWish::default())]);
-    let all = copies(&cluster.state, &base, &to, &wishes, false).unwrap();
+    let all = copies(&cluster.state, &base, &to, &wishes, false, ReleaseMode::default()).unwrap();
     let copy = all.iter().find(|it| it.id == id("/previews/pr-1/shop")).unwrap();
     let labels = [("consul", "shop-pr-1-previews"), ("team", "pay")].map(text);
     assert_eq!(copy.policy.labels, labels.into());
@@ -417,7 +416,8 @@ fn a_copy_is_in_nobody_s_way() {
     put(&mut cluster, "/previews/pr-1", all.clone()).unwrap();
     assert_eq!(cluster.picture("/previews/pr-1/shop"), "1 new healthy");
 
-    let full = copies(&cluster.state, &base, &path("/previews/pr-2"), &BTreeMap::new(), true).unwrap();
+    let full =
+        copies(&cluster.state, &base, &path("/previews/pr-2"), &BTreeMap::new(), true, ReleaseMode::default()).unwrap();
     let names: Vec<_> = full.iter().map(|it| it.id.as_str()).collect();
     assert_eq!(names, ["pay/api", "pay/worker", "shop"].map(|it| format!("/previews/pr-2/{it}")));
 
@@ -425,7 +425,8 @@ fn a_copy_is_in_nobody_s_way() {
     original.run.parameters = vec![text(("publish", "80:80"))];
     cluster.put(original).unwrap();
     let wishes = ["shop", "nothing"].map(|it| (id(it), CopyWish::default())).into();
-    let wrong = copies(&cluster.state, &base, &path("/previews/pr-2"), &wishes, false).unwrap_err();
+    let wrong =
+        copies(&cluster.state, &base, &path("/previews/pr-2"), &wishes, false, ReleaseMode::default()).unwrap_err();
     let wrong: Vec<String> = wrong.iter().map(|it| format!("{} {}", it.app, it.why)).collect();
     for (told, expect) in
         wrong.iter().zip(["/nothing is no app of the base", "/shop writes to '/srv/shop'", "/shop takes a port"])

@@ -100,7 +100,8 @@ fn an_app_whose_secret_is_not_there_or_not_for_it_is_refused_and_one_that_is_had
     let missing = |app: &str, secret: &str| Rejected::SecretMissing { app: id(app), path: path(secret) };
     assert_eq!(cluster.put(with(app("/pay/api", 1), "/pay/db")).unwrap_err(), missing("/pay/api", "/pay/db"));
     cluster.ask(set("/pay/db", "x")).unwrap();
-    assert_eq!(cluster.put(with(app("/web", 1), "/pay/db")).unwrap_err(), missing("/web", "/pay/db"));
+    let out_of_scope = Rejected::SecretOutOfScope { app: id("/web"), path: path("/pay/db") };
+    assert_eq!(cluster.put(with(app("/web", 1), "/pay/db")).unwrap_err(), out_of_scope);
     cluster.put(with(app("/pay/api", 1), "/pay/db")).unwrap();
     cluster.settle();
 

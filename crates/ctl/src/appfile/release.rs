@@ -3,6 +3,7 @@
 use super::expand::{expand, put_in};
 use super::fault::Fault;
 use super::tree::{Data, Field, Node, Place};
+use api::definition::{APP_ONLY_PARAMETERS, ReleaseCommand};
 
 /// What is the app's alone: how it is found, asked and replaced, and what it keeps.
 const OWN: [&str; 11] = [
@@ -21,8 +22,25 @@ const OWN: [&str; 11] = [
 
 /// Makes a job of an app's `release`: of its image, with its environment, and nothing that others ask of it. The app depends
 /// on the job, and so comes when that has ended well.
+///
+/// The app also gets the command as a label, from which servers generate the job themselves. The job in the request is for
+/// servers that ignore the label.
 pub(super) fn release(app: &mut Node, id: &str, release: &Field, faults: &mut Vec<Fault>) -> Node {
-    let at = release.at;
+    let (job, at) = (job(app, release, faults), release.at);
+    if let Data::Map(fields) = &mut app.data {
+        add(fields, at, "dependencies", Node::text(at, id));
+        if let Some((label, value)) = parse_command(&release.node).as_ref().and_then(ReleaseCommand::to_label)
+            && !put_in(fields, at, &["labels", label], Node::text(at, value))
+        {
+            faults.push(Fault::new(at, format!("`release` conflicts with the label {label}; remove one of them")));
+        }
+    }
+    job
+}
+
+/// Returns a job that runs `command` with the app's image, environment and secrets.
+pub(super) fn job(app: &Node, command: &Field, faults: &mut Vec<Fault>) -> Node {
+    let at = command.at;
     let Data::Map(mut fields) = app.data.clone() else { return app.clone() };
     fields.retain(|it| !OWN.contains(&it.name.as_str()));
     if let Some(container) = inside(&mut fields, "container") {
@@ -30,11 +48,12 @@ pub(super) fn release(app: &mut Node, id: &str, release: &Field, faults: &mut Ve
             match it.name.as_str() {
                 "portMappings" => it.node = Node::list(at, Vec::new()),
                 "volumes" => leave_out_kept(&mut it.node),
+                "docker" => leave_out_app_parameters(&mut it.node),
                 _ => {}
             }
         }
     }
-    let mut command = release.node.clone();
+    let mut command = command.node.clone();
     if let Data::List(words) = &mut command.data
         && !words.is_empty()
         && let Some(docker) = inside(&mut fields, "container").and_then(|it| inside(it, "docker"))
@@ -46,11 +65,25 @@ pub(super) fn release(app: &mut Node, id: &str, release: &Field, faults: &mut Ve
     let run = Field { name: "run".to_owned(), at, node: command };
     let job = Field { name: "job".to_owned(), at, node: Node::new(at, Data::Bool(true)) };
     fields.extend([run, job]);
-    let job = expand(Node::new(at, Data::Map(fields)), faults);
-    if let Data::Map(fields) = &mut app.data {
-        add(fields, at, "dependencies", Node::text(at, id));
-    }
-    job
+    expand(Node::new(at, Data::Map(fields)), faults)
+}
+
+/// Reads a release command; `expand` reports one that is neither a line nor a list of words.
+fn parse_command(node: &Node) -> Option<ReleaseCommand> {
+    let Data::List(words) = &node.data else { return Some(ReleaseCommand::Shell(node.as_written()?.to_owned())) };
+    let words: Option<Vec<String>> = words.iter().map(|it| it.as_written().map(str::to_owned)).collect();
+    words.map(ReleaseCommand::Exec)
+}
+
+/// Leaves out the Docker parameters with which a job would receive the app's traffic, or collide with its container.
+fn leave_out_app_parameters(docker: &mut Node) {
+    let Data::Map(fields) = &mut docker.data else { return };
+    let Some(Data::List(parameters)) = fields.iter_mut().find(|it| it.name == "parameters").map(|it| &mut it.node.data)
+    else {
+        return;
+    };
+    parameters
+        .retain(|it| it.get("key").and_then(Node::as_written).is_none_or(|it| !APP_ONLY_PARAMETERS.contains(&it)));
 }
 
 /// Leaves out the volumes that an instance keeps, and the directories that are mounted from them.
@@ -65,9 +98,6 @@ fn leave_out_kept(volumes: &mut Node) {
 /// Has a container run this program, whatever its image says.
 fn set_program(docker: &mut Vec<Field>, at: Place, program: String) {
     let program = Node::map(at, [("key", Node::text(at, "entrypoint")), ("value", Node::text(at, program))]);
-    if let Some(Data::List(there)) = docker.iter_mut().find(|it| it.name == "parameters").map(|it| &mut it.node.data) {
-        there.retain(|it| it.get("key").and_then(Node::as_written) != Some("entrypoint"));
-    }
     add(docker, at, "parameters", program);
 }
 

@@ -226,6 +226,7 @@ apps:
     assert!(apps.iter().all(|it| check(it).is_empty()));
     let [api, release] = &apps[..] else { panic!("{apps:?}") };
     assert_eq!(api.definition.to_json()["dependencies"], json!(["db", "/pay/api-release"]));
+    assert_eq!(api.definition.to_json()["labels"], json!({ "team": "pay", "EKIDEN_RELEASE_EXEC": "./migrate up" }));
     assert_eq!(
         release.definition.to_json(),
         json!({

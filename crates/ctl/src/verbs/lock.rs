@@ -74,26 +74,31 @@ pub(crate) async fn take(session: &mut Session<'_>, id: &str, kind: &str, terms:
     if session.is_json() { session.json(&value) } else { Ok(()) }
 }
 
-/// Ends the lock or the pin on exactly this.
+/// Ends the lock on exactly this path, or the pins on it and inside it.
 pub(crate) async fn end(
     session: &mut Session<'_>,
     id: &str,
     kind: &str,
-    refine: impl FnOnce(Request) -> Request,
+    refine: impl Fn(Request) -> Request,
 ) -> Result<()> {
     let path = text::app_id(id);
     let request = Request::get("/v3/locks").with("path", &path);
     let (list, _) = session.ask::<v3::LockList>(request).await?;
-    let Some(lock) = list.locks.iter().find(|it| it.path == path && it.kind == kind) else {
+    // Pins are on apps, so a group stands for the pins of its apps.
+    let is_inside = |it: &v3::Lock| kind == "pin" && it.path.starts_with(&format!("{path}/"));
+    let locks: Vec<_> = list.locks.iter().filter(|it| it.kind == kind && (it.path == path || is_inside(it))).collect();
+    if locks.is_empty() {
         let what = if kind == "pin" { "pinned" } else { "locked" };
         let err = Error::new(Kind::NotFound, format!("{path} is not {what}"));
         let around = list.locks.iter().find(|it| it.kind == kind && it.path != path);
         let others = around.map(|it| format!("{} is, by {}", it.path, it.owner));
         return Err(err.hint(others.unwrap_or_else(|| "`ekiden locks` shows what is".to_owned())));
-    };
-    session.tell_empty(refine(Request::delete(format!("/v3/locks/{}", lock.id)))).await?;
+    }
     let did = if kind == "pin" { "unpinned" } else { "unlocked" };
-    session.note(&format!("{path}  {did}"));
+    for lock in locks {
+        session.tell_empty(refine(Request::delete(format!("/v3/locks/{}", lock.id)))).await?;
+        session.note(&format!("{}  {did}", lock.path));
+    }
     super::change::done(session, did)
 }
 

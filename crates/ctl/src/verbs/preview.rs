@@ -10,6 +10,7 @@ mod up;
 mod wake;
 
 use crate::error::{Error, Kind, Result};
+use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
 use crate::verbs::change::{self, Wait};
@@ -66,9 +67,9 @@ pub(crate) struct Which {
 }
 
 impl Which {
-    fn path(&self, session: &Session<'_>) -> Result<String> {
+    async fn path(&self, session: &Session<'_>) -> Result<String> {
         let name = self.name.clone().map_or_else(|| pr_of_ci(session, "name it, such as 1423"), Ok)?;
-        Ok(self.place.path(&name))
+        self.place.path(session, &name).await
     }
 }
 
@@ -84,23 +85,67 @@ pub(crate) struct Place {
     /// The project that they are of, so that the pull requests of two repositories do not meet
     #[arg(long, value_name = "NAME", value_parser = text::id)]
     project: Option<String>,
-    /// The group that has all previews
-    #[arg(long = "in", value_name = "ID", default_value = "/previews", value_parser = text::id)]
-    group: String,
+    /// The group that has all previews [default: /previews, or SCOPE/previews with a token that is limited to SCOPE]
+    #[arg(long = "in", value_name = "ID", value_parser = text::id)]
+    group: Option<String>,
 }
 
 impl Place {
-    /// The group that has them.
-    fn group(&self) -> String {
-        let group = text::app_id(&self.group);
-        self.project.as_ref().map_or(group.clone(), |it| format!("{group}{}", text::app_id(it)))
+    /// Returns the group that has the previews, which depends on the scope of the caller's token.
+    async fn group(&self, session: &Session<'_>) -> Result<String> {
+        let caller = match self.group {
+            Some(_) => None,
+            None => session.ask_if_there::<api::v3::Session>(Request::get("/v3/session")).await?,
+        };
+        Ok(self.group_in_scope(caller.and_then(|(it, _)| it.scope).as_deref()))
     }
 
-    /// The environment of a preview: a number is that of a pull request.
-    fn path(&self, name: &str) -> String {
-        let is_number = name.bytes().all(|it| it.is_ascii_digit());
-        let name = if is_number { format!("pr-{name}") } else { name.to_owned() };
-        self.group() + &text::app_id(&name)
+    fn group_in_scope(&self, scope: Option<&str>) -> String {
+        let with_project =
+            |group: &str| group.to_owned() + &self.project.as_deref().map(text::app_id).unwrap_or_default();
+        if let Some(group) = &self.group {
+            return with_project(&text::app_id(group));
+        }
+        let usual = with_project(PREVIEWS);
+        let scope = scope.unwrap_or("/").trim_end_matches('/');
+        let is_for_previews = format!("{scope}/").starts_with(&format!("{PREVIEWS}/"));
+        if scope.is_empty() || is_for_previews { usual } else { format!("{scope}{usual}") }
+    }
+
+    /// Returns the environment of a preview.
+    async fn path(&self, session: &Session<'_>, name: &str) -> Result<String> {
+        Ok(self.group(session).await? + &environment_name(name))
+    }
+}
+
+/// The group that has the previews unless the user or the token's scope chooses another.
+const PREVIEWS: &str = "/previews";
+
+/// Returns a preview's path inside its group. A number is that of a pull request.
+fn environment_name(name: &str) -> String {
+    let is_number = name.bytes().all(|it| it.is_ascii_digit());
+    if is_number { format!("/pr-{name}") } else { text::app_id(name) }
+}
+
+/// What to do with the release commands of the copied apps.
+#[derive(Clone, Debug, Args)]
+struct ReleaseOptions {
+    /// Run release commands even if they could migrate a database that the preview shares with its base
+    #[arg(long)]
+    allow_base_migration: bool,
+    /// Start the copies without running their release commands
+    #[arg(long, conflicts_with = "allow_base_migration")]
+    skip_release: bool,
+}
+
+impl ReleaseOptions {
+    /// Returns an otherwise empty request with these options.
+    fn request(&self) -> EnvironmentRequest {
+        EnvironmentRequest {
+            allow_base_migration: self.allow_base_migration.then_some(true),
+            skip_release: self.skip_release.then_some(true),
+            ..EnvironmentRequest::default()
+        }
     }
 }
 
@@ -160,8 +205,12 @@ mod tests {
             ("pay/pr-1423", None, "/previews", "/previews/pay/pr-1423"),
             ("load-test", None, "pay/previews", "/pay/previews/load-test"),
         ] {
-            let place = Place { project: project.map(str::to_owned), group: group.to_owned() };
-            assert_eq!(place.path(name), expect);
+            let place = Place { project: project.map(str::to_owned), group: Some(group.to_owned()) };
+            assert_eq!(place.group_in_scope(None) + &environment_name(name), expect);
+        }
+        let default = Place { project: None, group: None };
+        for (scope, expect) in [("/", "/previews"), ("/previews", "/previews"), ("/shop", "/shop/previews")] {
+            assert_eq!(default.group_in_scope(Some(scope)), expect);
         }
         assert_eq!(image("/pay/api=a:b=c"), Ok(("pay/api".to_owned(), "a:b=c".to_owned())));
         for wrong in ["pay/api", "=a", "a="] {

@@ -10,11 +10,11 @@ use api::v3;
 use clap::Args;
 use serde_json::json;
 
-/// Go back to a version from before, and pin the app there: the next CI job does not bring back what was wrong.
+/// Roll an app or a whole project back, and pin it so that the next CI job does not redeploy the bad version.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Rollback {
-    /// The app or pod, such as /demo/web
+    /// The app, pod or group, such as /shop/web or /shop
     #[arg(value_parser = text::id)]
     id: String,
     /// The version to go back to, as `ekiden app versions` lists them; without it the last one that had another definition
@@ -35,7 +35,11 @@ pub struct Rollback {
 
 const AFTER_HELP: &str = "\
 The definition of the version comes back, and the number of instances stays as it is. `ekiden unpin ID` lets the app \
-change again.";
+change again.
+
+For a group, every app that the group's last change touched returns to its definition from before that change, in one \
+deployment. Apps that the change created keep running. A rollback does not undo migrations, and does not run release \
+commands or jobs that have already succeeded.";
 
 impl Rollback {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -45,6 +49,9 @@ impl Rollback {
         body["pin"] = json!(!self.no_pin);
         let request = Request::post(format!("/v3/apps{id}/rollback"), body.to_string()).with_flag("force", self.force);
         let (done, _) = session.ask::<v3::Rollback>(request).await?;
+        if !done.apps.is_empty() {
+            return self.finish_group(session, &id, &done).await;
+        }
         session.note(&format!("{id}: back to version {}", done.to));
         if let Some(lock) = &done.lock {
             tell(session, lock);
@@ -53,5 +60,24 @@ impl Rollback {
         let did = if done.version == done.to { UNCHANGED } else { "rolled back" };
         let accepted = Accepted { app: id, deployment: done.deployment_id, version: done.version, did };
         change::finish(session, vec![accepted], &self.wait).await
+    }
+
+    async fn finish_group(&self, session: &mut Session<'_>, group: &str, done: &v3::Rollback) -> Result<()> {
+        for app in &done.apps {
+            session.note(&format!("{}: back to version {}", app.id, app.to));
+        }
+        for app in &done.kept {
+            session.note(&format!("{app}: not rolled back, because it has no earlier working version"));
+        }
+        if done.lock.is_some() {
+            session.note(&format!("The restored apps are pinned until you run `ekiden unpin {group}`."));
+        }
+        let accepted = done.apps.iter().map(|it| Accepted {
+            app: it.id.clone(),
+            deployment: done.deployment_id.clone(),
+            version: done.version.clone(),
+            did: "rolled back",
+        });
+        change::finish(session, accepted.collect(), &self.wait).await
     }
 }

@@ -6,10 +6,10 @@ use crate::session::Session;
 use crate::text;
 use clap::Args;
 
-/// Let the definition of an app or a pod change again.
+/// Let the definition of an app, a pod or all apps of a group change again.
 #[derive(Clone, Debug, Args)]
 pub struct Unpin {
-    /// The app or pod, such as /demo/web
+    /// The app, pod or group, such as /shop/web or /shop
     #[arg(value_parser = text::id)]
     id: String,
 }

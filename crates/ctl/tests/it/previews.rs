@@ -6,6 +6,11 @@ use serde_json::{Value, json};
 
 const PATH: &str = "/v3/environments/previews/pr-1423";
 
+/// A cluster without tokens.
+fn cluster() -> Fake {
+    Fake::new().on("GET /v3/session", 200, json!({ "needsToken": false }))
+}
+
 fn environment() -> Value {
     json!({
         "path": "/previews/pr-1423", "base": "/staging", "owner": "ci", "since": V1, "until": "2026-11-24T05:24:52.000Z",
@@ -25,7 +30,7 @@ fn deployed(action: &str) -> Value {
 #[tokio::test]
 async fn a_preview_is_made_by_its_pull_request_and_says_where_it_is() {
     let fake =
-        Fake::new().on(&format!("PUT {PATH}"), 202, deployed("create")).on(&format!("GET {PATH}"), 200, environment());
+        cluster().on(&format!("PUT {PATH}"), 202, deployed("create")).on(&format!("GET {PATH}"), 200, environment());
     let said = fake.run("preview up --pr 1423 --base staging --set pay/api=pay-api:pr-1423 --ttl 72h").await;
     check(
         &said,
@@ -52,7 +57,7 @@ ID                         STATUS   IMAGE            SERVICE                    
 
 #[tokio::test]
 async fn a_preview_is_swapped_extended_and_ended() {
-    let fake = Fake::new()
+    let fake = cluster()
         .on(&format!("PUT {PATH}"), 202, deployed("replace"))
         .on(&format!("GET {PATH}"), 200, environment())
         .on(&format!("DELETE {PATH}"), 202, deployed("remove"))
@@ -84,7 +89,7 @@ DELETE {PATH}"#
 
 #[tokio::test]
 async fn a_ci_job_need_not_say_which_preview_it_ends() {
-    let fake = Fake::new().on(&format!("DELETE {PATH}"), 202, deployed("remove"));
+    let fake = cluster().on(&format!("DELETE {PATH}"), 202, deployed("remove"));
     let vars = [("GITLAB_CI", "true"), ("CI_MERGE_REQUEST_IID", "1423")];
     let job = User { vars: vars.map(|(name, it)| (name, it.to_owned())).into(), ..User::default() };
     check_started(&fake.run_as(&job, "preview down").await, "/previews/pr-1423/pay/api  removed");
@@ -102,7 +107,8 @@ error: nobody knows which pull request it is
 #[tokio::test]
 async fn what_is_not_there_is_ended_already_and_not_extended() {
     let gone = json!({ "message": "There is no environment '/previews/pr-1423'" });
-    let fake = Fake::new().on(&format!("DELETE {PATH}"), 404, gone.clone()).on(&format!("GET {PATH}"), 404, gone);
+    let fake = cluster().on(&format!("DELETE {PATH}"), 404, gone.clone()).on(&format!("GET {PATH}"), 404, gone);
+    let fake = fake.on("GET /v3/environments", 200, json!({ "environments": [] }));
     check(&fake.run("preview down 1423").await, "-- stderr\n/previews/pr-1423  is not there\n-- exit 0\n");
     let extended = fake.run("preview extend 1423").await;
     assert!(extended.ends_with("-- exit 66\n") && fake.changes().len() == 1, "{extended}");
@@ -111,9 +117,25 @@ async fn what_is_not_there_is_ended_already_and_not_extended() {
 #[tokio::test]
 async fn an_environment_is_made_and_removed() {
     let path = "/v3/environments/sandbox/anna";
-    let fake = Fake::new().on(&format!("PUT {path}"), 200, environment()).on(&format!("DELETE {path}"), 204, "");
+    let fake = cluster().on(&format!("PUT {path}"), 200, environment()).on(&format!("DELETE {path}"), 204, "");
     let made = fake.run("env create sandbox/anna --base staging --ttl 8h").await;
     check(&made, "-- stderr\n/sandbox/anna  is an environment\n-- exit 0\n");
     check(&fake.run("env remove sandbox/anna --yes").await, "-- stderr\n/sandbox/anna  removed\n-- exit 0\n");
     check(&fake.changes().join("\n"), &format!("PUT {path} {{\"base\":\"/staging\",\"ttl\":\"8h\"}}\nDELETE {path}"));
+}
+
+#[tokio::test]
+async fn down_fails_if_the_preview_runs_under_a_project() {
+    let mut running = environment();
+    running["path"] = "/previews/shop/pr-1423".into();
+    let fake = cluster().on(&format!("DELETE {PATH}"), 404, json!({ "message": "There is no environment" })).on(
+        "GET /v3/environments",
+        200,
+        json!({ "environments": [running] }),
+    );
+    let said = fake.run("preview down 1423").await;
+    assert!(
+        said.contains("`ekiden preview down pr-1423 --in /previews/shop`") && said.ends_with("-- exit 66\n"),
+        "{said}"
+    );
 }

@@ -1,11 +1,13 @@
 //! `ekiden preview down`.
 
 use super::Which;
-use crate::error::{Kind, Result};
+use crate::error::{Error, Kind, Result};
+use crate::remote::Request;
 use crate::session::Session;
 use crate::verbs::change::{self, Wait};
 use crate::verbs::env;
 use crate::verbs::volume::notice;
+use api::v3::EnvironmentList;
 use clap::Args;
 
 /// End a preview: nothing of it is left. One that has ended by itself is no failure.
@@ -19,14 +21,29 @@ pub struct Down {
 
 impl Down {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        let path = self.which.path(session)?;
+        let path = self.which.path(session).await?;
         notice::environment(session, &path).await;
         match env::end(session, &path, &self.wait).await {
             Err(err) if err.kind == Kind::NotFound => {
+                if self.which.place.project.is_none() && self.which.place.group.is_none() {
+                    check_no_namesake(session, &path).await?;
+                }
                 session.note(&format!("{path}  is not there"));
                 change::done(session, change::UNCHANGED)
             }
             ended => ended,
         }
     }
+}
+
+/// Fails if a preview of the same name runs elsewhere and the user did not say where to look. It is not removed, since it may
+/// belong to another project.
+async fn check_no_namesake(session: &Session<'_>, path: &str) -> Result<()> {
+    let name = path.rsplit('/').next().unwrap_or_default();
+    let (list, _) = session.ask::<EnvironmentList>(Request::get("/v3/environments")).await?;
+    let running = list.environments.iter().filter(|it| !it.ending);
+    let Some(group) = running.filter_map(|it| it.path.strip_suffix(&format!("/{name}"))).next() else { return Ok(()) };
+    let problem = format!("there is no preview {path}, but {group}/{name} is running; nothing was removed");
+    Err(Error::new(Kind::NotFound, problem)
+        .hint(format!("to remove that one, run `ekiden preview down {name} --in {group}`")))
 }

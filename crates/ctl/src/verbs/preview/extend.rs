@@ -20,7 +20,7 @@ pub struct Extend {
 
 impl Extend {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        let path = self.which.path(session)?;
+        let path = self.which.path(session).await?;
         // What is not there is not made by a word that is about something else.
         let request = Request::get(env::url(&path));
         session.ask::<Environment>(request.clone()).await?;

@@ -15,7 +15,7 @@ pub struct List {
 
 impl List {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        let inside = format!("{}/", self.place.group());
+        let inside = format!("{}/", self.place.group(session).await?);
         env::list(session, &inside, "There are no previews. `ekiden preview up` makes one.").await
     }
 }

@@ -15,7 +15,7 @@ pub struct Show {
 
 impl Show {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        let path = self.which.path(session)?;
+        let path = self.which.path(session).await?;
         env::show(session, &path).await
     }
 }

@@ -20,7 +20,7 @@ pub struct Sleep {
 
 impl Sleep {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        let path = self.which.path(session)?;
+        let path = self.which.path(session).await?;
         rest(session, &path, true, self.force, &self.wait).await
     }
 }

@@ -1,6 +1,6 @@
 //! `ekiden preview swap`.
 
-use super::{Place, copies, image};
+use super::{Place, ReleaseOptions, copies, image};
 use crate::error::Result;
 use crate::remote::Request;
 use crate::session::Session;
@@ -21,6 +21,8 @@ pub struct Swap {
     /// An app of the base, and the image that it has in the preview
     #[arg(value_name = "APP=IMAGE", required = true, value_parser = image)]
     images: Vec<(String, String)>,
+    #[command(flatten)]
+    release: ReleaseOptions,
     /// Take over from deployments under way
     #[arg(long)]
     force: bool,
@@ -30,10 +32,10 @@ pub struct Swap {
 
 impl Swap {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        let path = self.place.path(&self.name);
+        let path = self.place.path(session, &self.name).await?;
         session.ask::<Environment>(Request::get(env::url(&path))).await?;
         let force = self.force.then_some(true);
-        let body = EnvironmentRequest { force, apps: copies(&self.images, &[]), ..EnvironmentRequest::default() };
+        let body = EnvironmentRequest { force, apps: copies(&self.images, &[]), ..self.release.request() };
         let accepted = env::put(session, &path, &body).await?;
         change::finish(session, accepted, &self.wait).await
     }

@@ -1,6 +1,6 @@
 //! `ekiden preview up`.
 
-use super::{Place, copies, image, pr_of_ci, snapshot};
+use super::{Place, ReleaseOptions, copies, image, pr_of_ci, snapshot};
 use crate::error::Result;
 use crate::session::Session;
 use crate::text;
@@ -42,6 +42,8 @@ pub struct Up {
     /// Where to read more, such as the pull request
     #[arg(long, value_name = "URL")]
     link: Option<String>,
+    #[command(flatten)]
+    release: ReleaseOptions,
     /// Take over from deployments under way
     #[arg(long)]
     force: bool,
@@ -57,7 +59,7 @@ impl Up {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let named = self.pr.map(|it| it.to_string()).or_else(|| self.name.clone());
         let name = named.map_or_else(|| pr_of_ci(session, "say it by --pr or --name"), Ok)?;
-        let path = self.place.path(&name);
+        let path = self.place.path(session, &name).await?;
         let body = EnvironmentRequest {
             base: Some(text::app_id(&self.base)),
             ttl: Some(self.ttl.clone()),
@@ -67,6 +69,7 @@ impl Up {
             full: self.full.then_some(true),
             force: self.force.then_some(true),
             apps: copies(&self.images, &self.data),
+            ..self.release.request()
         };
         let accepted = env::put(session, &path, &body).await?;
         change::finish(session, accepted, &self.wait).await?;

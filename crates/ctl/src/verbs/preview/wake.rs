@@ -20,7 +20,7 @@ pub struct Wake {
 
 impl Wake {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        let path = self.which.path(session)?;
+        let path = self.which.path(session).await?;
         rest(session, &path, false, self.force, &self.wait).await
     }
 }

@@ -1,0 +1,97 @@
+//! Decides whether the release command of a preview could migrate a database of the base.
+//!
+//! Ekiden does not know what a release command connects to, so this errs on the side of refusing.
+
+use super::CopyWish;
+use super::hostnames::dns_names;
+use crate::catalog::service_names;
+use crate::model::{AppId, AppSpec, Volume, WantedHostPort};
+
+/// Images of caches. They may have a volume, but no schema.
+const CACHES: [&str; 4] = ["redis", "valkey", "memcached", "keydb"];
+
+/// Parts of variable names that suggest a database connection.
+const DATABASE_WORDS: [&str; 7] = ["DB", "DATABASE", "PG", "SQL", "POSTGRES", "MONGO", "DSN"];
+
+/// An app of the base that stores data.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Database<'a> {
+    pub(super) spec: &'a AppSpec,
+    /// Whether the preview has its own copy.
+    pub(super) is_copied: bool,
+}
+
+/// What a preview's release command shares with the base.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Shared {
+    /// This app of the base, of which the preview has no copy.
+    App(AppId),
+    /// This app of the base, by an address that does not lead to the preview's copy.
+    FixedAddress(AppId),
+    /// A database outside the base, whose address the copy inherits.
+    External,
+}
+
+/// Whether an app of the base may be a database.
+pub(super) fn is_database(spec: &AppSpec) -> bool {
+    let stores = spec.run.volumes.iter().any(|it| matches!(it, Volume::Persistent(_) | Volume::External(_)));
+    let image = spec.run.image.rsplit('/').next().unwrap_or_default();
+    stores && !CACHES.iter().any(|it| image.contains(it))
+}
+
+/// Returns the database that a copy of `original` would share with the base.
+pub(super) fn shared_database(original: &AppSpec, wish: &CopyWish, databases: &[Database<'_>]) -> Option<Shared> {
+    let is_inherited = |name: &&String| !wish.env.contains_key(*name);
+    let values: Vec<&str> = original.run.env.iter().filter(|it| is_inherited(&it.0)).map(|it| it.1.as_str()).collect();
+    let others = || databases.iter().filter(|it| it.spec.id != original.id);
+    if let Some(database) = others().find(|it| values.iter().any(|value| has_fixed_address(value, it.spec))) {
+        return Some(Shared::FixedAddress(database.spec.id.clone()));
+    }
+    let mut variables = original.run.env.keys().chain(original.run.secret_env.keys());
+    // The user has pointed the copy at another database.
+    if variables.any(|it| wish.env.contains_key(it) && suggests_database(it)) {
+        return None;
+    }
+    let mut used: Vec<_> = others().filter(|it| refers_to(original, &values, it.spec)).collect();
+    if used.is_empty() {
+        used = others().collect();
+    }
+    if let Some(database) = used.iter().find(|it| !it.is_copied) {
+        return Some(Shared::App(database.spec.id.clone()));
+    }
+    let has_address = original.run.has_secrets() || original.run.env.keys().any(|it| suggests_database(it));
+    (used.is_empty() && has_address).then_some(Shared::External)
+}
+
+/// Whether `app` depends on `database` or names it in a variable.
+fn refers_to(app: &AppSpec, values: &[&str], database: &AppSpec) -> bool {
+    let is_service = |name: &str| {
+        let path = name.strip_suffix(".host").or_else(|| name.strip_suffix(".port")).unwrap_or(name);
+        database.id.as_str().ends_with(&format!("/{}", path.trim_start_matches('/')))
+    };
+    app.policy.dependencies.iter().any(|it| it.covers(database.id.as_str()))
+        || app.run.named_services().into_iter().any(is_service)
+        || dns_names(&database.run).any(|name| values.iter().any(|value| words(value).any(|it| it == name)))
+}
+
+/// Whether a variable holds the database's Consul name or fixed host port, which always lead to the base.
+fn has_fixed_address(value: &str, database: &AppSpec) -> bool {
+    let is_resolved =
+        value.contains("${service.") || words(value).any(|it| dns_names(&database.run).any(|name| name == it));
+    let is_port = |word: &str| {
+        let mut ports = database.run.host_ports();
+        ports.any(|(port, _)| word.parse().is_ok_and(|it| port == WantedHostPort::Fixed(it)))
+    };
+    let has_port = !is_resolved && value.split(':').skip(1).filter_map(|it| words(it).next()).any(is_port);
+    has_port
+        || service_names(database).iter().any(|it| words(value).any(|word| word.starts_with(&format!("{it}.service."))))
+}
+
+fn words(value: &str) -> impl Iterator<Item = &str> {
+    value.split(|it: char| !it.is_ascii_alphanumeric() && !matches!(it, '-' | '.' | '_'))
+}
+
+fn suggests_database(variable: &str) -> bool {
+    let variable = variable.to_ascii_uppercase();
+    variable.split('_').any(|part| DATABASE_WORDS.iter().any(|it| part.starts_with(it) || part.ends_with(it)))
+}
