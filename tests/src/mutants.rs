@@ -178,6 +178,12 @@ pub enum Mutant {
     RisesAlone,
     /// What users ask for is written though not all members read it.
     WritesAhead,
+    /// A version is blocked only while its deployment lasts, so a failed migration ships with the next crash or scale.
+    ForgetsFailedReleases,
+    /// Setting a secret runs a scheduled job that uses it.
+    RunsJobsForSecrets,
+    /// A preview's copies keep the hostnames of their originals.
+    SharesHostnames,
 }
 
 impl Mutant {
@@ -263,7 +269,15 @@ impl Mutant {
         (Self::GivesServicePortsTwice, &["capacity"], 2),
         (Self::RisesAlone, &["formats"], 1),
         (Self::WritesAhead, &["formats"], 1),
+        (Self::ForgetsFailedReleases, &["migrations"], 1),
+        (Self::RunsJobsForSecrets, &["triggers"], 1),
+        (Self::SharesHostnames, &["hostnames"], 1),
     ];
+
+    /// Whether this bug shows only with the workload of [`crate::sim::stack`].
+    pub const fn needs_stack(self) -> bool {
+        matches!(self, Self::ForgetsFailedReleases | Self::RunsJobsForSecrets | Self::SharesHostnames)
+    }
 
     /// The mutant of that name, as `Debug` prints it.
     pub fn parse(name: &str) -> Option<Self> {

@@ -80,6 +80,16 @@ fn every_promise_holds_for_hours() {
     assert!(2 * all.answered > all.asked && all.answered > 20 * HOURS, "too few answers");
 }
 
+#[test]
+fn release_commands_jobs_and_previews_keep_their_invariants() {
+    let seeds: Vec<u64> = tests::sim::stack::SEEDS.take(40).collect();
+    let verdicts = for_each(&seeds, |seed| play(*seed, None, false));
+    let complaints = complaints(&verdicts);
+    assert!(complaints.is_empty(), "{}", complaints.join("\n"));
+    let all: Figures = verdicts.iter().map(|it| it.figures).sum();
+    assert!(all.starts > 10 * seeds.len() as u64, "too few containers: {all}");
+}
+
 /// Each time of a schedule has one run, and each run one container, whoever leads then.
 #[test]
 fn a_job_runs_once_each_time_whoever_leads() {
@@ -165,6 +175,9 @@ fn every_promise_has_a_planted_fault() {
         "conditions",
         "haste",
         "formats",
+        "migrations",
+        "triggers",
+        "hostnames",
     ];
     for promise in promises {
         assert!(Mutant::ALL.iter().any(|it| it.1.first() == Some(&promise)), "{promise} is believed untried");

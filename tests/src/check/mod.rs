@@ -14,9 +14,11 @@ mod formats;
 mod freshness;
 mod haste;
 mod honesty;
+mod hostnames;
 mod identity;
 mod linearizability;
 mod locks;
+mod migrations;
 mod monotony;
 mod once;
 mod order;
@@ -26,6 +28,7 @@ mod progress;
 mod residents;
 mod restraint;
 mod rules;
+mod triggers;
 mod uniqueness;
 mod volumes;
 mod words;
@@ -297,6 +300,18 @@ impl Checks {
             Box::<evidence::Evidence>::default(),
             Box::<progress::Progress>::default(),
             Box::<words::Words>::default(),
+        ];
+        Self { checks, violation: None }
+    }
+
+    /// The checkers for the workload of [`crate::sim::stack`].
+    pub(crate) fn of_stack() -> Self {
+        let checks: Vec<Box<dyn Check>> = vec![
+            Box::<agreement::Agreement>::default(),
+            Box::<capacity::Capacity>::default(),
+            Box::<migrations::Migrations>::default(),
+            Box::<triggers::Triggers>::default(),
+            Box::<hostnames::Hostnames>::default(),
         ];
         Self { checks, violation: None }
     }

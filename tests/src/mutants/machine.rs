@@ -6,6 +6,7 @@ use super::edits::{
 };
 use super::{BROKEN_MEMBER, MEMBER, Mutant, PLANTED, volumes};
 use crate::sim::EPOCH;
+use crate::sim::stack::YEARLY;
 use cluster::{Applied, Command, Entry, Expect, Moment, Principal, Rejected, State, Step, Timestamp};
 
 /// `State::apply`, unless a planted fault changes it.
@@ -237,6 +238,17 @@ pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
             });
             res
         }
+        Some(Mutant::ForgetsFailedReleases) => {
+            let res = state.apply(entry);
+            if state.apps().any(|it| it.is_blocked() && it.deployment.is_none()) {
+                *state = edit(state, |json| {
+                    for app in values(&mut json["apps"]).filter(|it| it["deployment"].is_null()) {
+                        app["gate"] = serde_json::json!({ "blocked": {}, "fallback": null });
+                    }
+                });
+            }
+            res
+        }
         Some(_) => {
             misread(&mut entry.command, state);
             state.apply(entry)
@@ -273,6 +285,15 @@ fn misread(command: &mut Command, state: &State) {
         (Some(Mutant::KillsBystanders), Command::Kill { instances, .. }) => {
             let bystander = state.instances().map(|it| it.id).find(|it| !instances.contains(it));
             instances.extend(bystander);
+        }
+        (Some(Mutant::RunsJobsForSecrets), command @ Command::SetSecret { restart: true, .. }) => {
+            *command = Command::RestartApp { app: cluster::AppId::parse(YEARLY).expect("a valid id"), force: true };
+        }
+        (Some(Mutant::SharesHostnames), Command::PutEnvironment { order, .. }) => {
+            for (spec, _) in &mut order.apps {
+                let name = spec.id.segments().next_back().unwrap_or_default().to_owned();
+                spec.run.parameters = vec![("hostname".to_owned(), name)];
+            }
         }
         (Some(Mutant::HalfAnOrder), Command::PutApps { apps, .. }) => apps.truncate(1),
         _ => {}

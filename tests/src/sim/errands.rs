@@ -476,7 +476,8 @@ impl World {
 }
 
 fn image_of(order: &Assignment) -> String {
-    order.spec.as_ref().map(|it| it.run.image.clone()).unwrap_or_default()
+    // A release job has its app's image, so its command names the image that it behaves like.
+    order.spec.as_ref().map(|it| it.run.cmd.as_ref().unwrap_or(&it.run.image).clone()).unwrap_or_default()
 }
 
 fn container_of(order: &Assignment, maker: Maker) -> Container {

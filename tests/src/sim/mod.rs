@@ -10,6 +10,7 @@
 //! | `identity` | who nodes and containers are |
 //! | [`client`] | what users ask for |
 //! | [`jobs`] | a world of its own, for what is to happen once each time |
+//! | [`stack`] | the workload with release commands, jobs and previews |
 //! | [`trace`] | the story, and its hash |
 
 pub mod client;
@@ -22,6 +23,7 @@ pub mod life;
 pub mod machine;
 pub mod network;
 pub mod rng;
+pub mod stack;
 pub mod trace;
 pub mod world;
 

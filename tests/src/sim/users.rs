@@ -37,7 +37,7 @@ impl World {
         }
         let Some(state) = self.seats[&read_from].state().cloned() else { return };
         let command = self.clients[client].again.take().unwrap_or_else(|| {
-            let mut wish = client::wish(&state, &mut self.rng);
+            let mut wish = (self.workload)(&state, &mut self.rng);
             self.options.life.slow_down(&mut wish);
             wish
         });

@@ -10,6 +10,7 @@ use super::nodes::NodeSeat;
 use super::office::Reading;
 use super::rng::Rng;
 use super::seats::Seat;
+use super::stack;
 use super::trace::Trace;
 use crate::check::{Checks, Fact, Told, Violation};
 use crate::mutants::{self, Mutant};
@@ -37,6 +38,8 @@ pub struct World {
     /// Counts what users have read.
     pub(super) n_reads: u64,
     pub(super) checks: Checks,
+    /// Chooses what a user asks for next.
+    pub(super) workload: fn(&cluster::State, &mut Rng) -> Command,
     pub(super) calm: bool,
     /// Since when no member's wall clock is set wrongly.
     pub(super) clocks_right_since: Option<u64>,
@@ -210,6 +213,9 @@ pub fn play(seed: u64, mutant: Option<Mutant>, keep_trace: bool) -> Verdict {
 fn play_with(seed: u64, rng: Rng, options: Options, mutant: Option<Mutant>, keep_trace: bool) -> Verdict {
     mutants::plant(mutant);
     let mut world = World::new(rng, options, keep_trace);
+    if stack::SEEDS.contains(&seed) || mutant.is_some_and(Mutant::needs_stack) {
+        (world.workload, world.checks) = (stack::command, Checks::of_stack());
+    }
     world.run();
     mutants::plant(None);
     Verdict {
@@ -238,6 +244,7 @@ impl World {
             clients: vec![Client::default(); options.n_clients],
             n_reads: 0,
             checks: Checks::new(),
+            workload: super::client::wish,
             calm: false,
             clocks_right_since: Some(0),
             stamped_wrongly: 0,

@@ -1,0 +1,49 @@
+//! Triggers: a job runs when its schedule says so, when a user restarts it, or, without a schedule, until it has succeeded
+//! once. The workload never redefines a job. Release jobs are left to `migrations`.
+
+use super::{Check, Fact};
+use cluster::{AppId, Command, Event, RunCause, RunOutcome, SCHEDULE_LABEL};
+use std::collections::BTreeSet;
+
+/// Remembers which jobs may run.
+#[derive(Default)]
+pub(super) struct Triggers {
+    /// Jobs that a user has restarted, and whose run has not ended.
+    requested: BTreeSet<AppId>,
+    succeeded: BTreeSet<AppId>,
+}
+
+impl Check for Triggers {
+    fn name(&self) -> &'static str {
+        "triggers"
+    }
+
+    fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
+        let Fact::Applied { first: true, taken, .. } = fact else { return Ok(()) };
+        let Ok(applied) = &taken.result else { return Ok(()) };
+        let restarted = if let Command::RestartApp { app, .. } = &taken.entry.command { Some(app) } else { None };
+        self.requested.extend(restarted.cloned());
+        for event in &applied.events {
+            match event {
+                Event::AppPut { version, created: true } => drop(self.succeeded.remove(&version.spec.id)),
+                Event::RunChanged { app, run } if !app.as_str().ends_with("-release") => match &run.end {
+                    Some(end) if end.outcome == RunOutcome::Succeeded => {
+                        self.requested.remove(app);
+                        self.succeeded.insert(app.clone());
+                    }
+                    Some(_) => {}
+                    None => {
+                        let labels = taken.after.app(app).map(|it| &it.current.spec.policy.labels);
+                        let is_owed =
+                            labels.is_some_and(|it| !it.contains_key(SCHEDULE_LABEL)) && !self.succeeded.contains(app);
+                        if !is_owed && !self.requested.contains(app) && !matches!(run.cause, RunCause::Scheduled(_)) {
+                            return Err(format!("{app} ran because of {:?}", taken.entry.command));
+                        }
+                    }
+                },
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+}
