@@ -197,7 +197,8 @@ fn text(it: &str) -> Option<String> {
 pub fn version_info(state: &State, app: &App, it: &AppVersion) -> v3::VersionInfo {
     let arrival = app.arrivals.get(&it.version);
     let is_active = |id: DeploymentId| state.deployment(id).is_some_and(|it| it.is_active());
-    let has_recovered = it.version == app.current.version && state.has_recovered(app);
+    let version = it.version;
+    let has_recovered = version == app.current.version && state.has_recovered(app);
     let status = arrival.map(|it| match it.failed {
         Some(Failing::Failed) if has_recovered => "succeeded",
         Some(Failing::Failed) => "failed",
@@ -205,6 +206,7 @@ pub fn version_info(state: &State, app: &App, it: &AppVersion) -> v3::VersionInf
         Some(Failing::Superseded) => "superseded",
         Some(Failing::Cancelled) => "cancelled",
         None if is_active(it.deployment) => "running",
+        None if app.gate.blocked.contains_key(&version) => "failed",
         None => "succeeded",
     });
     let run = &it.spec.run;

@@ -284,7 +284,9 @@ impl Changing<'_> {
         if !deployment.is_turn_of(app) || !rollout::is_settled(self.state, record) {
             return false;
         }
-        if let Some(job) = record.awaited_jobs().and_then(|it| it.first()).filter(|_| change.awaits_jobs) {
+        // A change that came from a superseded deployment stays blocked without failing the one that took over.
+        let must_start = change.awaits_jobs && !change.carried;
+        if let Some(job) = record.awaited_jobs().and_then(|it| it.first()).filter(|_| must_start) {
             self.fail(id, format!("job {job} did not succeed, so the new version of {app} was not started"));
             return true;
         }

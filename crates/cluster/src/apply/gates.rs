@@ -27,12 +27,17 @@ impl Changing<'_> {
             return;
         };
         let Some(deployment) = job.deployment.and_then(|it| self.state.deployment(it)).map(Arc::clone) else { return };
+        // A release job that was edited on its own is not the app's release command.
+        let owner = self.state.release_owner(&job.id).map(|it| &it.current.spec);
+        if owner.and_then(|it| it.release_command()?.job(it)).is_some_and(|it| it.run != job.current.spec.run) {
+            return;
+        }
         for id in deployment.changes.keys() {
             let Some(app) = self.state.live_app(id).filter(|it| it.deployment == Some(deployment.id)) else { continue };
-            // A release job that was edited on its own is not the app's release command.
-            let own = app.current.spec.release_command().and_then(|it| it.job(&app.current.spec));
-            let is_edited = own.is_some_and(|it| it.id == job.id && it.run != job.current.spec.run);
-            let Some(mut jobs) = app.awaited_jobs().filter(|it| it.contains(&job.id) && !is_edited).cloned() else {
+            // A later change may have given the job another image than the one that this app waits with.
+            let spec = &app.current.spec;
+            let counts = spec.depends_on(&job.id) || spec.run.image == job.current.spec.run.image;
+            let Some(mut jobs) = app.awaited_jobs().filter(|it| counts && it.contains(&job.id)).cloned() else {
                 continue;
             };
             jobs.remove(&job.id);

@@ -209,7 +209,7 @@ fn cancelling_or_tampering_does_not_unblock() {
         }
         cluster.settle();
         assert_eq!((images(&cluster, "/shop/web").len(), cluster.is_deploying()), (0, false), "case {n}");
-        assert_ne!(cluster.state.deployments().next_back().unwrap().outcome, Some(Outcome::Succeeded), "case {n}");
+        assert_ne!(outcome(&cluster, &applied), Some(Outcome::Succeeded), "case {n}");
     }
 }
 
@@ -271,4 +271,14 @@ fn dependency_on_a_failed_job_blocks_in_the_same_way() {
         exit(&mut cluster, "/migrate", code);
         assert_eq!(cluster.wanted("/api").len(), expect);
     }
+}
+
+#[test]
+fn release_of_a_newer_image_does_not_unblock_an_older_one() {
+    let mut cluster = cluster();
+    deploy(&mut cluster, vec![web("shop:1"), worker("shop:1")]);
+    let newer = cluster.ask(Command::PutApps { apps: vec![(web("shop:2"), Expect::Any)], force: true }).unwrap();
+    exit(&mut cluster, JOB, 0);
+    assert_eq!((images(&cluster, "/shop/web").len(), images(&cluster, "/shop/worker").len()), (2, 0));
+    assert_eq!(outcome(&cluster, &newer), Some(Outcome::Succeeded));
 }
