@@ -1,33 +1,139 @@
-//! What a user sees of apps that begin anew.
+//! Commands that import data, restore volumes or destroy them.
 
-use crate::fake::Fake;
 use crate::fake::wire::*;
-use serde_json::json;
+use crate::fake::{Fake, User};
+use serde_json::{Value, json};
+
+const OLD: &str = "12345678-9abc-8000-8000-00000c000001";
+const NEW: &str = "12345678-9abc-8000-8000-00000c000002";
+const LIST: &str = "GET /v3/volumes?app=/demo/db";
+
+fn volume(id: &str, status: &str) -> Value {
+    let mut it = json!({ "id": id, "app": "/demo/db", "node": "n1", "paths": ["/data"], "size": 10, "status": status });
+    if status == "in-use" {
+        (it["instance"], it["healthy"]) = (json!(id), json!(true));
+    }
+    it
+}
+
+fn retained(id: &str, reason: &str, at: &str) -> Value {
+    let mut it = volume(id, "retained");
+    (it["reason"], it["retainedAt"], it["expiresAt"]) = (json!(reason), json!(at), json!(V2));
+    it
+}
+
+fn list(volumes: &[Value]) -> Value {
+    json!({ "volumes": volumes, "retentionSeconds": 604_800 })
+}
+
+fn import(status: &str) -> Value {
+    json!({
+        "id": "7", "app": "/demo/db", "snapshot": "/db@t", "status": status, "progress": "starting",
+        "startedAt": V1, "previousVolumes": [OLD],
+    })
+}
+
+fn assert_has(output: &str, parts: &[&str]) {
+    let mut rest = output;
+    for part in parts {
+        rest = rest.split_once(part).unwrap_or_else(|| panic!("`{part}` is missing or out of order in:\n{output}")).1;
+    }
+}
 
 #[tokio::test]
-async fn who_waits_for_an_app_that_begins_anew_sees_how_far_it_is() {
-    let app = |healthy: u32, tasks: &[u32]| {
-        let mut app = serving("/demo/db", 1, healthy, V1);
-        app["residency"] = json!({ "relaunchEscalationTimeoutSeconds": 3600, "taskLostBehavior": "WAIT_FOREVER" });
-        app["tasks"] = tasks.iter().map(|it| task(*it)).collect();
-        single(&app)
-    };
-    let path = "GET /v2/apps/demo/db";
-    for verb in ["reset", "clear"] {
+async fn import_waits_through_a_leader_change() {
+    for (command, body) in [
+        ("import demo/db /db --wait", r#"{"snapshot":"/db"}"#),
+        ("reset demo/db", r#"{"reset":true}"#),
+        ("clear demo/db", r#"{"empty":true}"#),
+    ] {
         let fake = Fake::new()
-            .once(path, 200, app(1, &[1]))
-            .once(path, 200, app(1, &[1]))
-            .once(path, 200, app(0, &[2]))
-            .on(path, 200, app(1, &[2]))
-            .on("POST /v3/deploy", 202, json!({}))
-            .on("DELETE /v2/apps/demo/db/tasks?wipe=true", 200, json!({ "tasks": [task(1)] }));
-        let said = fake.run(&format!("data {verb} demo/db")).await;
-        let expect = "\
--- stderr
-/demo/db  begins anew
-05:24:52Z  1 old left
-05:24:52Z  0/1 healthy
-✓ /demo/db is there again";
-        assert!(said.starts_with(expect) && said.ends_with("-- exit 0\n"), "{said}");
+            .on(LIST, 200, list(&[volume(OLD, "in-use")]))
+            .on("POST /v3/imports/demo/db", 202, import("running"))
+            .once("GET /v3/imports/demo/db", 502, json!({ "message": "no leader" }))
+            .on("GET /v3/imports/demo/db", 200, import("succeeded"));
+        let output = fake.run(&format!("data {command}")).await;
+        assert_has(&output, &["kept for 7 days", "✓ /demo/db runs on", "volume restore 00000c000001", "-- exit 0"]);
+        assert_eq!(fake.changes(), [format!("POST /v3/imports/demo/db {body}")]);
     }
+}
+
+#[tokio::test]
+async fn import_that_does_not_succeed_exits_with_an_error() {
+    let mut failed = import("failed");
+    failed["error"] = json!("restore command exited with code 1");
+    let mut newer = import("succeeded");
+    newer["id"] = json!("8");
+    for (result, text) in [
+        (failed, "failed: restore command exited with code 1"),
+        (import("cancelled"), "was cancelled"),
+        (newer, "a newer import"),
+        (import("running"), "data cancel /demo/db"),
+    ] {
+        let fake = Fake::new()
+            .on(LIST, 200, list(&[volume(OLD, "in-use")]))
+            .on("POST /v3/imports/demo/db", 202, import("running"))
+            .on("GET /v3/imports/demo/db", 200, result);
+        let output = fake.run("data import demo/db /db --timeout 200ms").await;
+        assert!(output.contains(text) && !output.contains("-- exit 0"), "{output}");
+    }
+}
+
+#[tokio::test]
+async fn app_remove_reports_what_it_keeps_or_destroys() {
+    let fake = |volumes: Value| {
+        Fake::new().on(LIST, 200, volumes).on("DELETE /v2/apps/demo/db", 200, accepted(V2)).on(
+            &format!("DELETE /v3/volumes/{OLD}"),
+            204,
+            "",
+        )
+    };
+    let in_use = list(&[volume(OLD, "in-use")]);
+    let keeps = fake(in_use.clone());
+    assert_has(&keeps.run("app remove demo/db").await, &["keeping 1 volume for 7 days", "removed", "-- exit 0"]);
+    assert_eq!(keeps.changes().len(), 1);
+
+    let destroys = fake(in_use.clone());
+    let warning = "permanently destroys volume 00000c000001 of /demo/db";
+    assert_has(&destroys.run("app remove demo/db --destroy-data").await, &[warning, "/demo/db  removed", "-- exit 0"]);
+    assert_eq!(destroys.changes(), ["DELETE /v2/apps/demo/db".to_owned(), format!("DELETE /v3/volumes/{OLD}")]);
+
+    let without_retention = fake(json!({ "volumes": in_use["volumes"], "retentionSeconds": 0 }));
+    assert_has(&without_retention.run("app remove demo/db").await, &[warning, "-- exit 0"]);
+}
+
+#[tokio::test]
+async fn every_destructive_command_warns_before_it_asks() {
+    let user = User { stdin: "n\n".to_owned(), ..User::at_terminal() };
+    let in_use = list(&[volume(OLD, "in-use")]);
+    let fake = Fake::new()
+        .on(LIST, 200, &in_use)
+        .on("GET /v3/volumes", 200, &in_use)
+        .on("GET /v3/volumes?node=n1", 200, &in_use)
+        .on("GET /v3/volumes?app=/demo", 200, &in_use)
+        .on("GET /v3/volumes?app=/", 200, list(&[volume(OLD, "unused")]))
+        .on("GET /v2/tasks", 200, json!({ "tasks": [task(1)] }));
+    for command in [
+        "app remove demo/db --destroy-data",
+        "task kill 00000c000001 --wipe",
+        "task stop 00000c000001 --wipe",
+        "node forget n1",
+        "env remove demo",
+        "volume remove demo/db",
+    ] {
+        assert_has(&fake.run_as(&user, command).await, &["destroys volume 00000c000001", "[y/N]", "nothing was"]);
+    }
+    assert_has(&fake.run("volume remove 00000c000001").await, &["`--yes`", "-- exit 64"]);
+    assert!(fake.changes().is_empty(), "{:?}", fake.changes());
+}
+
+#[tokio::test]
+async fn restore_of_an_app_picks_its_most_recently_retained_volumes() {
+    let failed = retained("12345678-9abc-8000-8000-00000c000003", "import-failed", V2);
+    let volumes = list(&[retained(OLD, "replaced", V1), retained(NEW, "app-removed", V2), failed]);
+    let restored = json!({ "app": "/demo/db", "volumes": [NEW], "replaced": [], "deploymentId": "d" });
+    let fake = Fake::new().on("GET /v3/volumes?app=/", 200, volumes).on("POST /v3/volumes/restore", 200, restored);
+    assert_has(&fake.run("volume restore demo/db").await, &["re-created", "00000c000002  restored", "-- exit 0"]);
+    assert_eq!(fake.changes(), [format!(r#"POST /v3/volumes/restore {{"volumes":["{NEW}"]}}"#)]);
+    assert_has(&fake.run("volume restore 1").await, &["neither a volume nor an app", "-- exit 66"]);
 }
