@@ -70,7 +70,7 @@ impl State {
         loop {
             let changed = apps.iter().filter(|it| self.defined_at(it) >= limit);
             let failed_before = changed.filter_map(|app| {
-                let (_, previous) = app.versions.range(..limit).next_back()?;
+                let previous = desired_before(app, limit).next()?;
                 self.has_failed(app, previous).then_some(previous.version)
             });
             match failed_before.min() {
@@ -87,8 +87,8 @@ impl State {
     /// Returns the version that gave the app its present definition, ignoring scaling, restarts and pinned rollbacks.
     fn defined_at(&self, app: &App) -> Version {
         let start = self.rollback_start(app);
-        let same = app.versions.range(..=start).rev().take_while(|(_, it)| it.has_definition_of(&app.current));
-        same.last().map_or(start, |(version, _)| *version)
+        let same = desired_before(app, start.plus_ms(1)).take_while(|it| it.has_definition_of(&app.current));
+        same.last().map_or(start, |it| it.version)
     }
 
     /// Whether a version never started, failed or was rolled back.
@@ -102,6 +102,15 @@ impl State {
         };
         app.gate.blocked.contains_key(&version.version) || failed(version.version) || failed(version.configured)
     }
+}
+
+/// Returns the versions before `limit` that were the desired one at some time, newest first. That leaves out those that scaled
+/// the running version while a newer definition was blocked.
+fn desired_before(app: &App, limit: Version) -> impl Iterator<Item = &Arc<AppVersion>> {
+    let is_scaled_fallback = |it: &AppVersion| {
+        app.versions.range(..it.version).next_back().is_some_and(|(_, previous)| previous.configured > it.configured)
+    };
+    app.versions.range(..limit).rev().map(|(_, it)| it).filter(move |it| !is_scaled_fallback(it))
 }
 
 impl AppVersion {

@@ -36,7 +36,7 @@ pub fn explanation(state: &State, app: &App, now: Moment) -> v3::Explanation {
         reason: reason.name().to_owned(),
         detail: detail.clone(),
     });
-    let is_well = matches!(how.word, Word::Running | Word::Suspended);
+    let is_well = matches!(how.word, Word::Running | Word::Suspended) && !app.is_blocked();
     let needs_room = matches!(how.word, Word::Waiting | Word::Lost);
     let closest = needs_room.then(|| remedy::closest(state, app, now)).flatten();
     let remedies = if needs_room { remedy::of(state, app, now) } else { Vec::new() };

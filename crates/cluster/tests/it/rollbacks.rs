@@ -46,6 +46,8 @@ fn group_skips_failed_deployments_together() {
     release(&mut cluster, "shop:2", "db:1", 1);
     deploy(&mut cluster, vec![web("shop:3")]);
     exit(&mut cluster, JOB, 1);
+    cluster.ask(scale("/shop/web", 3)).unwrap();
+    cluster.settle();
     roll_back(&mut cluster);
     for app in ["/shop/web", "/shop/worker"] {
         assert_eq!((&*cluster.app(app).current.spec.run.image, cluster.app(app).is_blocked()), ("shop:1", false));
