@@ -269,9 +269,9 @@ impl Mutant {
         (Self::GivesServicePortsTwice, &["capacity"], 2),
         (Self::RisesAlone, &["formats"], 1),
         (Self::WritesAhead, &["formats"], 1),
-        (Self::ForgetsFailedReleases, &["migrations"], 1),
+        (Self::ForgetsFailedReleases, &["migrations"], 2),
         (Self::RunsJobsForSecrets, &["triggers"], 1),
-        (Self::SharesHostnames, &["hostnames"], 1),
+        (Self::SharesHostnames, &["hostnames"], 2),
     ];
 
     /// Whether this bug shows only with the workload of [`crate::sim::stack`].

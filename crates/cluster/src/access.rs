@@ -195,7 +195,8 @@ impl State {
             // His own, wherever they are good.
             Command::LogOut { .. } => Vec::new(),
             Command::SetSecret { path, restart, .. } => {
-                let restarted = self.users_of(path).into_iter().filter(|_| *restart).map(|it| PathId::from(&it.id));
+                let restarted =
+                    self.restarted_for(path).into_iter().filter(|_| *restart).map(|it| PathId::from(&it.id));
                 std::iter::once(path.clone()).chain(restarted).collect()
             }
             // Nobody loosens what binds himself.

@@ -45,6 +45,13 @@ impl State {
         candidates.filter(|it| self.lives_of(it).any(|it| it.has(secret))).collect()
     }
 
+    /// Returns the users of a secret that setting it with `restart` concerns. Previews that only inherit it from their base
+    /// are left out: their copy of the data may need the old value, and they must not hold up a rotation.
+    pub(crate) fn restarted_for(&self, secret: &PathId) -> Vec<&Arc<App>> {
+        let inherits = |it: &App| !Secret::is_for(secret, &it.id) && self.base_ids(&it.id).next().is_some();
+        self.users_of(secret).into_iter().filter(|it| !inherits(it)).collect()
+    }
+
     /// The value of a secret that an app's instances are brought to, where that is not the newest.
     pub fn outdated(&self, app: &App, secret: &PathId) -> Option<Version> {
         let known = self.secret(secret).filter(|_| app.current.has(secret))?;

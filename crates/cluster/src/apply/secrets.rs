@@ -30,7 +30,7 @@ impl Changing<'_> {
             return Err(Rejected::TooManySecrets);
         }
         let users =
-            self.state.users_of(&path).into_iter().filter(|it| restart && !it.removing && it.current.has(&path));
+            self.state.restarted_for(&path).into_iter().filter(|it| restart && !it.removing && it.current.has(&path));
         let users: Vec<AppId> = users.map(|it| it.id.clone()).collect();
         let version = if users.is_empty() {
             self.new_version()

@@ -137,6 +137,11 @@ fn preview_uses_the_secrets_of_its_base_only_for_callers_who_may() {
     }
     assert_eq!(cluster.state.users_of(&path("/shop/password")).len(), 4, "the base's app and job, and both previews");
 
+    let rotate =
+        Command::SetSecret { path: path("/shop/password"), sealed: Sealed::new(vec![2]), restart: true, force: true };
+    let rotation = cluster.apply_as(ci.clone(), rotate).unwrap().deployment.unwrap();
+    assert!(!cluster.state.deployment(rotation).unwrap().changes.contains_key(&id("/previews/pr-7/web")));
+
     let thief = AppSpec { id: id("/previews/pr-7/thief"), ..cluster.app("/previews/pr-7/web").current.spec.clone() };
     let rejected = cluster.apply_as(guest, Command::Deploy { order: order(vec![thief]) });
     assert!(matches!(rejected, Err(Rejected::SecretOutOfScope { .. })), "{rejected:?}");
