@@ -2,7 +2,7 @@
 
 use crate::appfile::{SCHEDULE, is_job};
 use crate::error::{Error, Kind, Result};
-use crate::progress::Progress;
+use crate::progress::{Progress, Reasons};
 use crate::remote::Request;
 use crate::session::Session;
 use api::v2::{AppInfo, AppSingle, PodStatus, Queue, QueueItem};
@@ -98,6 +98,7 @@ pub(crate) async fn follow(session: &mut Session<'_>, ids: Vec<String>, wait: &W
     let mut progress = Progress::new(session, wait.is_terse);
     let mut watched: Vec<Watched> = ids.into_iter().map(Watched::new).collect();
     let mut look = session.pace().look;
+    let mut crashes = Reasons::default();
     loop {
         session.set_following(watched.iter().filter(|it| it.verdict.is_none()).map(|it| it.id.clone()));
         for it in watched.iter_mut().filter(|it| it.verdict.is_none()) {
@@ -112,6 +113,9 @@ pub(crate) async fn follow(session: &mut Session<'_>, ids: Vec<String>, wait: &W
             let queue = queue(session).await;
             watched.iter_mut().filter(|it| it.verdict.is_none()).for_each(|it| it.give_up(&queue));
             break;
+        }
+        if !wait.fail_fast {
+            show_crashes(session, &mut progress, &watched, &mut crashes);
         }
         show(session, &mut progress, &watched);
         tokio::time::sleep(look.min(left)).await;
@@ -136,6 +140,19 @@ fn show(session: &mut Session<'_>, progress: &mut Progress, watched: &[Watched])
     progress.show(session, &lines, &reasons);
 }
 
+/// Prints how instances failed, once for each app and cause, while their deployment keeps trying.
+fn show_crashes(session: &mut Session<'_>, progress: &mut Progress, watched: &[Watched], printed: &mut Reasons) {
+    let running = watched.iter().filter(|it| it.is_running && it.verdict.is_none());
+    for crash in running.flat_map(|it| &it.evidence).filter(|it| is_told(it)) {
+        if !printed.new_among(&[format!("{} {}", crash.app, crash.message)]).is_empty() {
+            progress.clear(session);
+            for line in evidence_lines(crash) {
+                session.note(&line);
+            }
+        }
+    }
+}
+
 async fn queue(session: &Session<'_>) -> Queue {
     session.ask::<Queue>(Request::get("/v2/queue")).await.map_or_else(|_| Queue::default(), |it| it.0)
 }
@@ -149,6 +166,8 @@ struct Watched {
     /// Why the last look failed, if it did.
     silent: Option<String>,
     verdict: Option<Verdict>,
+    /// Whether the server last reported the deployment as in progress.
+    is_running: bool,
     evidence: Vec<Evidence>,
     /// So many looks are left for it.
     looks_left: u32,
@@ -171,7 +190,7 @@ impl Watched {
         let (version, silent, verdict) = (String::new(), None, None);
         let (apps, reasons, evidence) = (Vec::new(), Vec::new(), Vec::new());
         let (looks_left, took) = (EVIDENCE_LOOKS, Duration::ZERO);
-        Self { id, version, apps, reasons, silent, verdict, evidence, looks_left, took }
+        Self { id, version, apps, reasons, silent, verdict, is_running: true, evidence, looks_left, took }
     }
 
     /// Asks how far it is. A cluster that does not answer now, as while it elects a leader, is asked again.
@@ -199,6 +218,7 @@ impl Watched {
         self.apps = apps;
         self.version = seen.version;
         self.evidence = seen.evidence;
+        self.is_running = seen.status == "running";
         self.verdict = verdict(&seen.status, seen.by);
         if wait.fail_fast && self.verdict.is_none() {
             if self.apps.iter().any(|it| it.failure.is_some()) {
@@ -336,4 +356,34 @@ pub(crate) fn declines_everywhere(item: &QueueItem) -> bool {
     let summary = &item.processed_offers_summary;
     let declined: u32 = summary.reject_summary_last_offers.iter().flatten().map(|it| it.declined).sum();
     f64::from(declined) >= summary.processed_offers_count.0
+}
+
+/// How an instance failed, and the last that it wrote.
+pub(crate) fn evidence_lines(it: &Evidence) -> Vec<String> {
+    let mut lines = vec![format!("last failure of {} on {}: {}", it.app, it.node, it.message)];
+    let mut facts = Vec::new();
+    facts.extend(it.container.as_ref().map(|it| format!("container {it}")));
+    facts.extend(it.exit_code.map(|it| format!("exit code {it}")));
+    facts.extend(it.signal.as_ref().map(|it| format!("signal {it}")));
+    facts.extend(it.out_of_memory.then(|| "out of memory".to_owned()));
+    if !facts.is_empty() {
+        lines.push(format!("  {}", facts.join(", ")));
+    }
+    lines.extend(it.error.as_ref().map(|it| format!("  Docker: {it}")));
+    if let Some(health) = &it.health {
+        let body = health.body.as_ref().map(|it| format!(": {}", it.trim_end())).unwrap_or_default();
+        lines.push(format!("  last health check: {}{body}", health.cause));
+    }
+    lines.extend(it.missing.as_ref().map(|it| format!("  {it}")));
+    if !it.lines.is_empty() {
+        let (n, all) = (it.lines.len(), it.lines.len() + it.more_lines as usize);
+        lines.push(format!("  last lines of {} ({n} of {all}):", it.task));
+        lines.extend(it.lines.iter().map(|it| format!("    {}  {}", clock_of(&it.at), it.text)));
+    }
+    lines
+}
+
+/// The time of day of a moment, to the second: `2026-11-28T06:12:01.123456789Z` is `06:12:01`.
+fn clock_of(at: &str) -> &str {
+    at.split_once('T').and_then(|(_, it)| it.get(..8)).unwrap_or(at)
 }

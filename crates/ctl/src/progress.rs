@@ -20,7 +20,8 @@ pub(crate) struct Progress {
     /// Lines that are kept tell of no changes.
     is_terse: bool,
     drawn: usize,
-    lines: Vec<String>,
+    /// The lines that have been printed.
+    lines: BTreeSet<String>,
     reasons: Reasons,
     changed_at: Instant,
     said_at: Instant,
@@ -35,7 +36,7 @@ impl Progress {
             in_place: session.draws_in_place(),
             is_terse,
             drawn: 0,
-            lines: Vec::new(),
+            lines: BTreeSet::new(),
             reasons: Reasons::default(),
             changed_at: now,
             said_at: now,
@@ -80,13 +81,12 @@ impl Progress {
 
     fn say(&mut self, session: &mut Session<'_>, lines: &[String], reasons: &[String]) {
         let clock = text::clock(session.now_ms());
-        if lines != self.lines {
-            let changed = lines.iter().filter(|it| !self.is_terse && !self.lines.contains(it));
-            let changed: Vec<String> = changed.map(|it| format!("{clock}  {it}")).collect();
-            for it in changed {
-                session.note(&it);
+        // Counts go up and down while instances crash; the heartbeat shows the current one.
+        let new: Vec<&String> = lines.iter().filter(|it| self.lines.insert((*it).clone())).collect();
+        if !new.is_empty() {
+            for it in new.into_iter().filter(|_| !self.is_terse) {
+                session.note(&format!("{clock}  {it}"));
             }
-            self.lines = lines.to_vec();
             self.changed_at = Instant::now();
             self.said_at = self.changed_at;
             return;

@@ -50,6 +50,7 @@ mod run;
 mod runbook;
 mod schema;
 mod secret;
+mod short_names;
 mod snapshot;
 mod status;
 mod task;
@@ -231,7 +232,7 @@ impl Verb {
 
 /// Does it.
 pub(crate) async fn run(verb: &Verb, program: &clap::Command, session: &mut Session<'_>) -> Result<()> {
-    match verb {
+    match &short_names::resolve(verb.clone(), session).await {
         Verb::Status(it) => it.run(session).await,
         Verb::Audit(it) => it.run(session).await,
         Verb::Deploy(it) => it.run(session).await,

@@ -1,6 +1,6 @@
 //! `ekiden breaker`: the guard against giving up most nodes at once.
 
-use crate::error::Result;
+use crate::error::{Error, Kind, Result};
 use crate::remote::Request;
 use crate::session::Session;
 use crate::table::Tone;
@@ -39,7 +39,12 @@ impl Breaker {
         match self {
             Self::Show(_) if session.is_json() => return session.json(&value["breaker"].take()),
             Self::Show(_) => tell(session, &it),
-            Self::Force(_) if !it.open => tell(session, &it),
+            Self::Force(force) if !it.open && force.node.is_empty() => {
+                tell(session, &it);
+                session.note("no node was marked lost");
+                return change::done(session, change::UNCHANGED);
+            }
+            Self::Force(force) if !it.open => return Err(not_marked_lost(&force.node, "the breaker is closed")),
             Self::Force(force) => return force.run(session, &it).await,
         }
         if it.open {
@@ -59,8 +64,17 @@ impl Force {
         let request = self.node.iter().fold(Request::post("/v3/breaker/force", ""), |it, node| it.with("node", node));
         let (given_up, _) = session.ask::<v3::GivenUp>(request).await?;
         session.note(&format!("given up: {}", given_up.nodes.join(", ")));
+        let skipped: Vec<_> = self.node.iter().filter(|it| !given_up.nodes.contains(it)).cloned().collect();
+        if !skipped.is_empty() {
+            return Err(not_marked_lost(&skipped, "the breaker holds only unresponsive nodes"));
+        }
         change::done(session, "given up")
     }
+}
+
+fn not_marked_lost(nodes: &[String], why: &str) -> Error {
+    let err = Error::new(Kind::NotFound, format!("did not mark {} as lost: {why}", nodes.join(", ")));
+    err.hint("`ekiden node list` shows the status of each node")
 }
 
 fn tell(session: &mut Session<'_>, it: &v3::Breaker) {

@@ -1,14 +1,14 @@
 //! What all verbs that change apps share: sending the change, and following its deployment.
 
 use crate::error::{Error, Kind, Result};
-pub(crate) use crate::follow::Wait;
 use crate::follow::{self, End, Verdict};
+pub(crate) use crate::follow::{Wait, evidence_lines};
 use crate::remote::Request;
 use crate::session::Session;
 use crate::table::Tone;
 use crate::text;
 use api::v2::{AppInfo, AppSingle, DeploymentResult};
-use api::v3::{Evidence, Provenance};
+use api::v3::{Deployment, Provenance};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -67,6 +67,18 @@ pub(crate) async fn put(
     Ok(Accepted::new(app.id, result, did))
 }
 
+/// The result of a change to a group, which the server accepts even if it affects no app.
+pub(crate) async fn of_group(
+    session: &Session<'_>,
+    id: String,
+    result: DeploymentResult,
+    did: &'static str,
+) -> Accepted {
+    let deployment = session.ask::<Deployment>(Request::get(format!("/v3/deployments/{}", result.deployment_id))).await;
+    let is_empty = deployment.is_ok_and(|it| it.0.changes.is_empty());
+    Accepted::new(id, result, if is_empty { UNCHANGED } else { did })
+}
+
 /// Says what was accepted and, where that is wanted, waits for its end.
 pub(crate) async fn finish(session: &mut Session<'_>, accepted: Vec<Accepted>, wait: &Wait) -> Result<()> {
     session.tell_remarks();
@@ -79,6 +91,9 @@ pub(crate) async fn finish(session: &mut Session<'_>, accepted: Vec<Accepted>, w
     if wait.is_wanted {
         let ends = follow::follow(session, ids, wait).await?;
         return conclude(session, &accepted, &ends, wait);
+    }
+    if wait.fail_fast {
+        session.note_toned("warning: ", Tone::Busy, "--fail-fast has no effect without --wait");
     }
     if session.is_json() {
         let result = if ids.is_empty() { UNCHANGED } else { "started" };
@@ -128,7 +143,9 @@ pub(crate) fn conclude(session: &mut Session<'_>, accepted: &[Accepted], ends: &
         if let Some(end) = failed.filter(|it| !it.evidence.is_empty()) {
             json["evidence"] = json!(end.evidence);
         }
-        session.json(&json)?;
+        // A closed pipe must not turn a failure into success.
+        let printed = session.json(&json);
+        return failure.map_or(printed, Err);
     }
     failure.map_or(Ok(()), Err)
 }
@@ -211,36 +228,6 @@ pub(crate) fn provenance_lines(it: &Provenance) -> Vec<String> {
     let ci = it.ci.iter().filter_map(|it| line("build", &[&it.build, &it.actor, &it.url]));
     let by = line("by", &[&it.requested_by.name, &it.requested_by.address]);
     by.into_iter().chain(line("why", &[&it.comment])).chain(git).chain(ci).collect()
-}
-
-/// How an instance failed, and the last that it wrote.
-pub(crate) fn evidence_lines(it: &Evidence) -> Vec<String> {
-    let mut lines = vec![format!("last failure of {} on {}: {}", it.app, it.node, it.message)];
-    let mut facts = Vec::new();
-    facts.extend(it.container.as_ref().map(|it| format!("container {it}")));
-    facts.extend(it.exit_code.map(|it| format!("exit code {it}")));
-    facts.extend(it.signal.as_ref().map(|it| format!("signal {it}")));
-    facts.extend(it.out_of_memory.then(|| "out of memory".to_owned()));
-    if !facts.is_empty() {
-        lines.push(format!("  {}", facts.join(", ")));
-    }
-    lines.extend(it.error.as_ref().map(|it| format!("  Docker: {it}")));
-    if let Some(health) = &it.health {
-        let body = health.body.as_ref().map(|it| format!(": {}", it.trim_end())).unwrap_or_default();
-        lines.push(format!("  last health check: {}{body}", health.cause));
-    }
-    lines.extend(it.missing.as_ref().map(|it| format!("  {it}")));
-    if !it.lines.is_empty() {
-        let (n, all) = (it.lines.len(), it.lines.len() + it.more_lines as usize);
-        lines.push(format!("  last lines of {} ({n} of {all}):", it.task));
-        lines.extend(it.lines.iter().map(|it| format!("    {}  {}", clock_of(&it.at), it.text)));
-    }
-    lines
-}
-
-/// The time of day of a moment, to the second: `2026-11-28T06:12:01.123456789Z` is `06:12:01`.
-fn clock_of(at: &str) -> &str {
-    at.split_once('T').and_then(|(_, it)| it.get(..8)).unwrap_or(at)
 }
 
 fn by_line(by: Option<&String>) -> String {

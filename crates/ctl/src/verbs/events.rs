@@ -16,7 +16,7 @@ use serde_json::Value;
 pub struct Events {
     /// Only what is about this app, pod or group, or about what is in it
     #[arg(value_parser = text::id)]
-    id: Option<String>,
+    pub(super) id: Option<String>,
     /// Print what happens from now on, until Ctrl-C; without it, what is remembered
     #[arg(short, long)]
     follow: bool,

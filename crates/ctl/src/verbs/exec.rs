@@ -28,7 +28,7 @@ const CHUNK_BYTES: usize = 16 << 10;
 pub struct Exec {
     /// An app, of which the newest healthy instance is taken, or a task's id, or the end of one
     #[arg(value_name = "APP|TASK", value_parser = text::id)]
-    id: String,
+    pub(super) id: String,
     /// Of a pod: in this container
     #[arg(short, long, value_name = "NAME")]
     container: Option<String>,
@@ -93,7 +93,9 @@ impl Exec {
     async fn instance(&self, session: &mut Session<'_>) -> Result<String> {
         let typed = self.id.as_str();
         let (tasks, _) = session.ask::<v2::TaskList>(Request::get("/v2/tasks")).await?;
-        if !typed.starts_with('/') {
+        let app = text::app_id(typed);
+        // A name such as `db` can also be the end of an unrelated task's id.
+        if !typed.starts_with('/') && !tasks.tasks.iter().any(|it| it.app_id == app) {
             let ids = || tasks.tasks.iter().map(|it| &it.id).filter(|it| it.ends_with(typed));
             match (ids().next(), ids().count()) {
                 (Some(id), 1) => return Ok(id.clone()),
@@ -101,7 +103,6 @@ impl Exec {
                 (None, _) => {}
             }
         }
-        let app = text::app_id(typed);
         let running = tasks.tasks.iter().filter(|it| it.app_id == app && it.state == "TASK_RUNNING");
         let is_healthy = |it: &v2::Task| it.health_check_results.iter().flatten().all(|it| it.alive);
         let best = running.max_by_key(|it| (is_healthy(it), it.started_at.clone()));

@@ -21,7 +21,7 @@ pub struct Explain {
     /// An app or a pod such as /demo/web, a deployment's or an instance's id, a node's name, or the code of an error
     /// such as E0142, for which no server is asked
     #[arg(value_name = "WHAT", value_parser = text::id)]
-    id: String,
+    pub(super) id: String,
 }
 
 /// What a name may be the name of.

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 pub struct Lock {
     /// The app, pod or group, such as /staging; / is everything
     #[arg(value_parser = text::id)]
-    id: String,
+    pub(super) id: String,
     #[command(flatten)]
     terms: Terms,
 }

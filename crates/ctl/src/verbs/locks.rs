@@ -13,7 +13,7 @@ use clap::Args;
 pub struct Locks {
     /// Only what is in the way of a change of this app, pod or group
     #[arg(value_parser = text::id)]
-    id: Option<String>,
+    pub(super) id: Option<String>,
 }
 
 impl Locks {

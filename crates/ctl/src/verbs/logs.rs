@@ -23,7 +23,7 @@ const TONES: [Tone; 4] = [Tone::Good, Tone::Busy, Tone::Bad, Tone::Plain];
 pub struct Logs {
     /// The app, pod or group, such as /demo/web
     #[arg(value_parser = text::id, required_unless_present_any = ["deployment", "instances"])]
-    id: Option<String>,
+    pub(super) id: Option<String>,
     /// Also print what comes from now on, until Ctrl-C
     #[arg(short, long)]
     follow: bool,
@@ -100,13 +100,14 @@ impl Logs {
     }
 
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let request = Self { instances: self.full_task_ids(session).await?, ..self.clone() }.request();
         let (mut known, mut n_lines) = (Vec::new(), 0);
         let tell = |session: &mut Session<'_>, event: &Event| {
             let lines: LogLines = serde_json::from_str(&event.data).unwrap_or_default();
             n_lines += lines.lines.len();
             self.print(session, &lines, &mut known)
         };
-        Stream::new(self.follow, None).read(session, &self.request(), tell).await?;
+        Stream::new(self.follow, None).read(session, &request, tell).await?;
         if n_lines > 0 {
             return Ok(());
         }
@@ -115,6 +116,15 @@ impl Logs {
         }
         session.note("no lines");
         Ok(())
+    }
+
+    /// The requested instances. A short id, as printed before each line, is completed from the running tasks.
+    async fn full_task_ids(&self, session: &Session<'_>) -> Result<Vec<String>> {
+        let mut ids = self.instances.clone();
+        for id in ids.iter_mut().filter(|it| !it.contains('-')) {
+            *id = super::task::find(session, id).await?.0.id;
+        }
+        Ok(ids)
     }
 
     fn request(&self) -> Request {
@@ -150,9 +160,9 @@ impl Logs {
                 out += &session.paint(Tone::Muted, &format!("{} ", it.time));
             }
             if !self.no_names {
-                out += &session.paint(tone(known, it), &format!("{} ", name(session, it)));
+                out += &session.paint(tone(known, it), &format!("{} ", self.prefix(session, it)));
             }
-            out += &if self.raw { it.text.as_str().into() } else { text::line(&it.text) };
+            out += &if self.raw { it.text.clone() } else { printable(&it.text) };
             out.push('\n');
         }
         session.data(&out)?;
@@ -161,6 +171,26 @@ impl Logs {
         }
         Ok(())
     }
+
+    /// The source of a line: its instance, after the app's name unless only that app was requested.
+    fn prefix(&self, session: &Session<'_>, line: &LoggedLine) -> String {
+        let instance = name(session, line);
+        let app = match self.id.as_deref().map(text::app_id) {
+            // A full task id starts with the app's id.
+            _ if session.is_wide() => None,
+            Some(id) => line.app.strip_prefix(id.trim_end_matches('/')).and_then(|it| it.strip_prefix('/')),
+            None => (self.instances.len() != 1).then_some(line.app.as_str()),
+        };
+        match app {
+            Some(app) => format!("{app} {instance}"),
+            None => instance,
+        }
+    }
+}
+
+/// Escapes the control characters of a line, except tabs.
+fn printable(line: &str) -> String {
+    line.split('\t').map(text::line).collect::<Vec<_>>().join("\t")
 }
 
 fn print_json(session: &mut Session<'_>, lines: &LogLines) -> Result<()> {

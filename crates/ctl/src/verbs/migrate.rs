@@ -72,7 +72,12 @@ impl Migrate {
         }
         if !session.is_json() {
             let text = outlook.print(session);
-            session.data(&text)?;
+            let printed = session.data(&text);
+            if session.agrees_unasked() {
+                printed.map_err(|it| it.fail_on_closed_pipe("nothing was migrated"))?;
+            } else {
+                printed?;
+            }
         }
         let (n_new, n_changed) = outlook.counts();
         if n_new + n_changed == 0 {

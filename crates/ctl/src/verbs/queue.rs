@@ -18,7 +18,7 @@ const EXPLAINED_MAX: usize = 10;
 pub struct Queue {
     /// Only this app or pod
     #[arg(value_parser = text::id)]
-    app: Option<String>,
+    pub(super) app: Option<String>,
 }
 
 impl Queue {

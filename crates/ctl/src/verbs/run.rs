@@ -35,7 +35,7 @@ const QUIET_POLLS: u32 = 50;
 pub struct Run {
     /// The job, or the app whose image, environment and secrets the command gets
     #[arg(value_parser = text::id)]
-    id: String,
+    pub(super) id: String,
     /// The command and its arguments, behind `--`
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<String>,

@@ -20,7 +20,7 @@ const LISTED_MAX: usize = 30;
 pub struct Status {
     /// Only this app or pod, such as /demo/web, or of all apps those in this group
     #[arg(value_parser = text::id)]
-    id: Option<String>,
+    pub(super) id: Option<String>,
 }
 
 impl Status {

@@ -6,6 +6,7 @@ mod show;
 mod stop;
 
 use crate::error::{Error, Kind, Result};
+use crate::follow::Wait;
 use crate::remote::Request;
 use crate::session::Session;
 use crate::table::{Cell, Table, Tone};
@@ -67,7 +68,7 @@ fn node(task: &v2::Task) -> &str {
 }
 
 /// The one task of this id, or with this end of it; as its type and as it was printed.
-async fn find(session: &Session<'_>, typed: &str) -> Result<(v2::Task, Value)> {
+pub(super) async fn find(session: &Session<'_>, typed: &str) -> Result<(v2::Task, Value)> {
     let (all, value) = session.ask::<v2::TaskList>(Request::get("/v2/tasks")).await?;
     let values = value["tasks"].as_array().into_iter().flatten();
     let mut found: Vec<_> = all.tasks.into_iter().zip(values).filter(|(it, _)| it.id.ends_with(typed)).collect();
@@ -114,4 +115,12 @@ pub(super) fn report_killed(session: &mut Session<'_>, killed: &v2::TaskList, va
     }
     session.note(&format!("killed {}", text::count(killed.tasks.len(), "instance")));
     Ok(())
+}
+
+/// Warns that a kill without `--scale` starts no deployment to wait for.
+pub(super) fn warn_of_unused_wait(session: &mut Session<'_>, wait: &Wait) {
+    if wait.is_wanted {
+        let warning = "--wait has no effect without --scale; the replacements may not be running yet";
+        session.note_toned("warning: ", Tone::Busy, warning);
+    }
 }

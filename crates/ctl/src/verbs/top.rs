@@ -26,7 +26,7 @@ const MIB: f64 = 1024.0 * 1024.0;
 pub struct Top {
     /// The instances of this app, pod or group; without it, apps
     #[arg(value_parser = text::id)]
-    id: Option<String>,
+    pub(super) id: Option<String>,
     /// Instances of all apps, each by itself
     #[arg(short, long, conflicts_with = "id")]
     instances: bool,

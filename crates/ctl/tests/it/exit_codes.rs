@@ -708,3 +708,14 @@ async fn a_terminal_is_drawn_over() {
 ",
     );
 }
+
+#[tokio::test]
+async fn a_crash_is_shown_once_while_the_deployment_continues() {
+    let crashed = |running| with_evidence(deployment("running", running, 2, &[]));
+    let looks = vec![crashed(0), crashed(1), crashed(0), crashed(1), deployment("succeeded", 3, 0, &[])];
+    let seen = deploy(&updating(looks), &User::default(), WEB, "--wait").await;
+    for line in ["no such table", "0/3 healthy", "1/3 healthy"] {
+        assert_eq!(seen.matches(line).count(), 1, "{seen}");
+    }
+    assert!(seen.ends_with("-- exit 0\n"), "{seen}");
+}

@@ -1,6 +1,6 @@
 //! `ekiden app kill`.
 
-use crate::error::Result;
+use crate::error::{Error, Kind, Result};
 use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
@@ -8,13 +8,15 @@ use crate::verbs::change::{self, Accepted, Wait};
 use crate::verbs::task;
 use api::v2::{DeploymentResult, TaskList};
 use clap::Args;
+use serde::Deserialize as _;
+use serde_json::Value;
 
 /// Kill instances; others take their places.
 #[derive(Clone, Debug, Args)]
 pub struct Kill {
     /// The app, such as /demo/web
     #[arg(value_parser = text::id)]
-    id: String,
+    pub(in crate::verbs) id: String,
     /// Only instances on this host
     #[arg(long)]
     host: Option<String>,
@@ -36,13 +38,21 @@ impl Kill {
         if let Some(host) = &self.host {
             request = request.with("host", host);
         }
-        if self.scale {
-            let request = request.with("scale", "true").with_flag("force", self.force);
-            let (result, _) = session.ask::<DeploymentResult>(request).await?;
+        let request = request.with_flag("scale", self.scale).with_flag("force", self.force);
+        let (_, value) = session.ask::<Value>(request).await?;
+        // The server starts no deployment if no instance matches.
+        if let Ok(result) = DeploymentResult::deserialize(&value) {
             let accepted = Accepted::new(text::app_id(&self.id), result, "scaled");
             return change::finish(session, vec![accepted], &self.wait).await;
         }
-        let (killed, value) = session.ask::<TaskList>(request).await?;
+        let killed = TaskList::deserialize(&value)
+            .map_err(|err| Error::new(Kind::Unexpected, format!("unexpected response from the server: {err}")))?;
+        if killed.tasks.is_empty() && (self.host.is_some() || self.scale) {
+            let id = text::app_id(&self.id);
+            let err = Error::new(Kind::NotFound, format!("{id} has no instances{on}; nothing was killed"));
+            return Err(err.hint(format!("`ekiden task list {id}` shows where its instances run")));
+        }
+        task::warn_of_unused_wait(session, &self.wait);
         task::report_killed(session, &killed, &value)
     }
 }

@@ -3,8 +3,10 @@
 use crate::error::Result;
 use crate::remote::Request;
 use crate::session::Session;
+use crate::table::Tone;
 use crate::text;
 use crate::verbs::change::{self, Accepted, Wait};
+use crate::verbs::status;
 use api::v2::DeploymentResult;
 use clap::Args;
 
@@ -13,7 +15,7 @@ use clap::Args;
 pub struct Restart {
     /// The app, such as /demo/web
     #[arg(value_parser = text::id)]
-    id: String,
+    pub(in crate::verbs) id: String,
     /// Take over from a deployment under way
     #[arg(long)]
     force: bool,
@@ -25,6 +27,11 @@ impl Restart {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let request = Request::post(format!("{}/restart", super::path(&self.id)), "").with_flag("force", self.force);
         let (result, _) = session.ask::<DeploymentResult>(request).await?;
+        if status::summary(session, &self.id).await.is_ok_and(|it| it.0.instances.wanted == 0) {
+            let warning =
+                format!("{0} has no instances to restart; `ekiden app start {0}` starts it", text::app_id(&self.id));
+            session.note_toned("warning: ", Tone::Busy, &warning);
+        }
         let accepted = Accepted::new(text::app_id(&self.id), result, "restarted");
         change::finish(session, vec![accepted], &self.wait).await
     }

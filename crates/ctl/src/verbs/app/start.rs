@@ -4,7 +4,7 @@ use super::scale;
 use crate::error::Result;
 use crate::session::Session;
 use crate::text;
-use crate::verbs::change::{self, Accepted, UNCHANGED, Wait};
+use crate::verbs::change::{self, Accepted, Wait};
 use api::v2::DeploymentResult;
 use clap::Args;
 
@@ -13,7 +13,7 @@ use clap::Args;
 pub struct Start {
     /// The app, such as /demo/web
     #[arg(value_parser = text::id)]
-    id: String,
+    pub(in crate::verbs) id: String,
     /// How many instances shall run
     #[arg(default_value_t = 1, value_parser = text::instances, allow_negative_numbers = true)]
     instances: u32,
@@ -28,8 +28,9 @@ impl Start {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let (info, _) = super::fetch(session, &self.id).await?;
         if info.app.instances > 0 {
+            let in_progress = info.deployments.first().map(|it| it.id.as_str());
             let result = DeploymentResult { deployment_id: String::new(), version: info.app.version };
-            let unchanged = Accepted::new(info.app.id, result, UNCHANGED);
+            let unchanged = Accepted::unchanged(info.app.id, result, in_progress);
             return change::finish(session, vec![unchanged], &self.wait).await;
         }
         scale::to(session, &self.id, self.instances, self.force, &self.wait).await

@@ -12,7 +12,7 @@ use clap::Args;
 pub struct Stop {
     /// The app, such as /demo/web
     #[arg(value_parser = text::id)]
-    id: String,
+    pub(in crate::verbs) id: String,
     /// Take over from a deployment under way
     #[arg(long)]
     force: bool,

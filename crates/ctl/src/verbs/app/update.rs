@@ -18,7 +18,7 @@ const TEXTS: [&str; 6] = ["cmd", "user", "version", "killSelection", "executor",
 pub struct Update {
     /// The app, such as /demo/web
     #[arg(value_parser = text::id)]
-    id: String,
+    pub(in crate::verbs) id: String,
     /// What to change
     #[arg(value_name = "KEY=VALUE")]
     properties: Vec<String>,

@@ -12,7 +12,7 @@ use clap::Args;
 pub struct Reset {
     /// The app or pod, such as /demo/web
     #[arg(value_parser = text::id)]
-    id: String,
+    pub(in crate::verbs) id: String,
 }
 
 impl Reset {

@@ -14,7 +14,7 @@ use clap::Args;
 pub struct List {
     /// Only those that change this app
     #[arg(value_parser = text::id)]
-    app: Option<String>,
+    pub(in crate::verbs) app: Option<String>,
     /// Also those that have ended
     #[arg(short, long)]
     all: bool,

@@ -4,7 +4,7 @@ use crate::error::Result;
 use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
-use crate::verbs::change::{self, Accepted, Wait};
+use crate::verbs::change::{self, Wait};
 use api::v2::DeploymentResult;
 use clap::Args;
 use serde_json::json;
@@ -34,7 +34,8 @@ impl Scale {
         let body = json!({ "scaleBy": api::v2::Number(self.factor) }).to_string();
         let request = Request::put(super::path(&self.id), body).with_flag("force", self.force);
         let (result, _) = session.ask::<DeploymentResult>(request).await?;
-        change::finish(session, vec![Accepted::new(id, result, "scaled")], &self.wait).await
+        let accepted = change::of_group(session, id, result, "scaled").await;
+        change::finish(session, vec![accepted], &self.wait).await
     }
 }
 

@@ -36,6 +36,9 @@ impl Remove {
         // One container may be on the lists of two nodes that share an engine.
         ids.sort_unstable();
         ids.dedup();
+        if ids.is_empty() {
+            session.note("There are no orphans.");
+        }
         for id in &ids {
             session.tell_empty(Request::delete(format!("/v3/orphans/{id}"))).await?;
             session.note(&format!("{id} is ended and removed by its node's agent"));

@@ -29,7 +29,7 @@ impl Save {
         let read = snapshot::read(&bytes);
         let saved = read.map_err(|err| Error::new(Kind::Unexpected, format!("what came is no snapshot: {err}")))?;
         if self.file == "-" {
-            return session.raw(&bytes);
+            return session.raw(&bytes).map_err(|it| it.fail_on_closed_pipe("the snapshot is incomplete"));
         }
         let file = session.path(&self.file);
         snapshot::keep(&file, &bytes)

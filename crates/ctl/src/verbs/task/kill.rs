@@ -51,7 +51,16 @@ impl Kill {
         if !self.scale {
             let request = request.with_flag("wipe", self.wipe);
             let (killed, value) = session.ask::<TaskList>(request).await?;
-            return super::report_killed(session, &killed, &value);
+            super::warn_of_unused_wait(session, &self.wait);
+            let reported = super::report_killed(session, &killed, &value);
+            ids.retain(|id| !killed.tasks.iter().any(|it| it.id == *id));
+            if !ids.is_empty() {
+                return Err(Error::new(
+                    Kind::NotFound,
+                    format!("not killed, because already gone: {}", ids.join(", ")),
+                ));
+            }
+            return reported;
         }
         let request = request.with("scale", "true").with_flag("force", self.force);
         let (result, _) = session.ask::<DeploymentResult>(request).await?;

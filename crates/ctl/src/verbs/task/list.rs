@@ -12,7 +12,7 @@ use clap::Args;
 pub struct List {
     /// Only tasks of this app
     #[arg(value_parser = text::id)]
-    app: Option<String>,
+    pub(in crate::verbs) app: Option<String>,
 }
 
 impl List {

@@ -42,14 +42,15 @@ impl Create {
             "replace": self.replace,
         });
         let (made, value) = session.ask::<v3::Token>(Request::post("/v3/tokens", body.to_string())).await?;
+        let lost = |it: Error| it.fail_on_closed_pipe("the token was created but not delivered; repeat with --replace");
         if session.is_json() {
-            return session.json(&value);
+            return session.json(&value).map_err(lost);
         }
         let token =
             made.token.ok_or_else(|| Error::new(Kind::Unexpected, "the server has made a token, and keeps it"))?;
         let until = made.until.map_or_else(|| "until it is revoked".to_owned(), |it| format!("until {it}"));
         session
             .note(&format!("{} is {} of {}, {until}. The token is not shown again:", made.name, made.role, made.scope));
-        session.data(&format!("{}\n", text::line(&token)))
+        session.data(&format!("{}\n", text::line(&token))).map_err(lost)
     }
 }
