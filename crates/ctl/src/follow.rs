@@ -131,11 +131,9 @@ pub(crate) async fn follow(session: &mut Session<'_>, ids: Vec<String>, wait: &W
 }
 
 fn show(session: &mut Session<'_>, progress: &mut Progress, watched: &[Watched]) {
-    let apps: Vec<&AppSeen> = watched.iter().flat_map(|it| &it.apps).filter(|it| !it.count.is_empty()).collect();
-    let lines: Vec<String> = match apps[..] {
-        [one] => vec![one.count.clone()],
-        _ => apps.iter().map(|it| format!("{}  {}", it.id, it.count)).collect(),
-    };
+    let apps: Vec<&AppSeen> = watched.iter().flat_map(|it| &it.apps).collect();
+    let line = |it: &&AppSeen| if apps.len() == 1 { it.count.clone() } else { format!("{}  {}", it.id, it.count) };
+    let lines: Vec<String> = apps.iter().filter(|it| !it.count.is_empty()).map(line).collect();
     let reasons: Vec<String> = watched.iter().flat_map(|it| it.reasons.iter().chain(&it.silent)).cloned().collect();
     progress.show(session, &lines, &reasons);
 }

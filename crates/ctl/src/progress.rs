@@ -116,8 +116,10 @@ impl Reasons {
     }
 }
 
-/// A reason without the words that change over time: counts, seconds, addresses and ids. App ids are kept.
+/// A reason without the parts that change over time: counts, seconds, addresses, ids, and the health check that happened
+/// to precede a crash. App ids are kept.
 fn pattern(reason: &str) -> String {
+    let reason = reason.split_once("; its last health check").map_or(reason, |it| it.0);
     let is_stable = |word: &&str| word.starts_with('/') || !word.contains(|it: char| it.is_ascii_digit());
     reason.split(' ').filter(is_stable).collect::<Vec<_>>().join(" ")
 }
@@ -135,6 +137,8 @@ mod tests {
             ("/web1: delayed for 9 s more", false),
             ("/web1: are starting", false),
             ("/web2: are starting", true),
+            ("exited with code 1; its last health check: refused", true),
+            ("exited with code 1", false),
             ("cannot start 00e1-af3c", true),
             ("cannot start 00e1-bd70", false),
         ] {

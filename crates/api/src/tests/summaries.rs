@@ -131,6 +131,7 @@ async fn only_instances_of_an_earlier_definition_are_outdated() {
     let updating = summary().await;
     assert_eq!(updating["outdatedVersions"], json!([first, scaled]));
     assert_eq!(updating["runningImages"], json!(["nginx:1.25"]));
+    assert_eq!((labelled["instances"].get("outdated"), &updating["instances"]["outdated"]), (None, &json!(2)));
 
     let rollback = format!("POST /v3/deployments/{}/rollback", updating["deployment"].as_str().unwrap());
     assert_eq!(world.ask(&rollback, Value::Null).await.status, 202);

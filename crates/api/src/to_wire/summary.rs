@@ -79,7 +79,10 @@ fn running_images(state: &State, app: &App) -> Vec<String> {
 
 fn instances(state: &State, it: &App, now: Moment) -> v3::AppInstances {
     let Tally { new, old, .. } = state.tally(it);
+    // While an app is held at an earlier version, the tally counts the instances of that version as new.
+    let is_held_back = !it.is_job() && it.aim().is_some_and(|aim| aim.run != it.current.run);
     v3::AppInstances {
+        outdated: old.running + if is_held_back { new.running } else { 0 },
         wanted: it.current.spec.instances,
         missing: rollout::missing(state, it, now),
         staged: new.staged + old.staged,

@@ -99,6 +99,9 @@ pub struct AppInstances {
     pub unhealthy: u32,
     /// Those on nodes that are lost: nobody knows how they are.
     pub lost: u32,
+    /// Running instances that have an earlier definition than the desired one. Absent if there are none.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub outdated: u32,
     /// Whether the app has health checks.
     pub checked: bool,
 }
@@ -117,4 +120,9 @@ pub struct ShortFailure {
     pub version: String,
     /// Why, as far as it fits into 200 bytes.
     pub message: String,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+const fn is_zero(n: &u32) -> bool {
+    *n == 0
 }

@@ -229,6 +229,7 @@ impl App<'_> {
         let has_mappings = self.get("container").and_then(|it| it.get("portMappings")).is_some();
         if ports.is_some() || (is_on_host == Some(false) && !has_mappings) {
             let mappings = specs.into_iter().map(Port::mapping).collect();
+            let at = ports.as_ref().map_or(at, |it| it.at);
             self.put("ports", at, &["container", "portMappings"], Node::list(at, mappings));
         }
     }

@@ -1,5 +1,6 @@
 //! What all verbs that change apps share: sending the change, and following its deployment.
 
+use super::status;
 use crate::error::{Error, Kind, Result};
 use crate::follow::{self, End, Verdict};
 pub(crate) use crate::follow::{Wait, evidence_lines};
@@ -85,6 +86,11 @@ pub(crate) async fn finish(session: &mut Session<'_>, accepted: Vec<Accepted>, w
     for it in &accepted {
         session.note(&format!("{}  {}", it.app, it.did));
     }
+    if let [only] = &accepted[..]
+        && only.is_unchanged()
+    {
+        check_unchanged(session, &only.app, wait).await?;
+    }
     let mut ids: Vec<String> =
         accepted.iter().filter(|it| !it.is_unchanged()).map(|it| it.deployment.clone()).collect();
     ids.dedup();
@@ -105,6 +111,24 @@ pub(crate) async fn finish(session: &mut Session<'_>, accepted: Vec<Accepted>, w
     if let Some(id) = ids.first() {
         session.note(&format!("`ekiden deployment watch {id}` follows it"));
     }
+    Ok(())
+}
+
+/// Reports an app whose definition is already as requested, but that does not run it. This happens when a command is
+/// repeated after its deployment failed.
+async fn check_unchanged(session: &mut Session<'_>, id: &str, wait: &Wait) -> Result<()> {
+    let Ok((app, _)) = status::summary(session, id).await else { return Ok(()) };
+    let is_failing = matches!(app.how.status.as_str(), "crash-looping" | "delayed");
+    let problem = match status::outdated(&app) {
+        Some(outdated) => format!("{id} already has this definition, but has {outdated}"),
+        None if is_failing => format!("{id} already has this definition, but is {}", status::said(&app.how)),
+        None => return Ok(()),
+    };
+    if wait.is_wanted {
+        let hint = format!("`ekiden explain {id}` shows why; `ekiden app restart {id}` deploys it again");
+        return Err(Error::new(Kind::Failed, problem).hint(hint));
+    }
+    session.note_toned("warning: ", Tone::Busy, &problem);
     Ok(())
 }
 

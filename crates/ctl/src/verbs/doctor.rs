@@ -1,5 +1,6 @@
 //! `ekiden doctor`.
 
+mod apps;
 mod examine;
 mod machine;
 
@@ -28,21 +29,10 @@ const AFTER_HELP: &str = "\
 impl Doctor {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let findings = examine(&self.look(session).await?);
-        if session.is_json() {
-            session.json(&findings)?;
-        } else if session.is_for_people() {
-            let lines: String = findings.iter().map(|it| lines(session, it)).collect();
-            session.data(&lines)?;
-        } else {
-            let mut table = Table::new(&["CHECK", "STATUS", "WHAT", "REMEDY"]);
-            for it in &findings {
-                let remedy = it.remedy.as_deref().unwrap_or_default();
-                table.row(vec![it.check.into(), it.status.word().into(), (&it.what).into(), remedy.into()]);
-            }
-            session.table(&table, "")?;
-        }
+        let printed = print(session, &findings);
+        // A closed pipe must not turn a failure into success.
         match findings.iter().filter(|it| it.status == Mark::Wrong).count() {
-            0 => Ok(()),
+            0 => printed,
             1 => Err(Error::new(Kind::Unexpected, "one thing is wrong")),
             n => Err(Error::new(Kind::Unexpected, format!("{n} things are wrong"))),
         }
@@ -53,13 +43,17 @@ impl Doctor {
         let mut seen = Seen { version: env!("CARGO_PKG_VERSION").to_owned(), ..Seen::default() };
         if servers.iter().any(|it| it.1.is_none()) {
             // Each of them is asked as soon as another one is answered: the clock is read between.
-            let members: Option<v3::MemberList> = ask(session, "/v3/members").await;
+            let unchecked = &mut seen.unchecked;
+            let members: Option<v3::MemberList> = ask(session, "members", "/v3/members", unchecked).await;
             seen.now_ms = session.now_ms();
             seen.members = members.map(|it| it.members);
-            let list: Option<v3::NodeList> = ask(session, "/v3/nodes").await;
+            let list: Option<v3::NodeList> = ask(session, "nodes", "/v3/nodes", unchecked).await;
             (seen.nodes, seen.breaker) = list.map(|it| (it.nodes, it.breaker)).unzip();
-            seen.deployments = ask(session, "/v3/deployments").await.map(|it: v3::DeploymentList| it.deployments);
-            seen.queue = ask(session, "/v2/queue").await.map(|it: v2::Queue| it.queue);
+            let list: Option<v3::DeploymentList> = ask(session, "deployments", "/v3/deployments", unchecked).await;
+            seen.deployments = list.map(|it| it.deployments);
+            seen.queue = ask(session, "apps", "/v2/queue", unchecked).await.map(|it: v2::Queue| it.queue);
+            let apps = session.ask::<v3::AppSummaryList>(Request::get("/v3/apps")).await;
+            seen.apps = apps.map(|it| it.0.apps).unwrap_or_default();
         }
         seen.servers = servers;
         if self.local {
@@ -69,9 +63,31 @@ impl Doctor {
     }
 }
 
-/// What a cluster without a leader does not say is no failure here: that it has none is found.
-async fn ask<T: DeserializeOwned>(session: &Session<'_>, path: &str) -> Option<T> {
-    session.ask::<T>(Request::get(path)).await.ok().map(|it| it.0)
+/// Requests the data for a check. A failure is recorded, and the other checks continue.
+async fn ask<T: DeserializeOwned>(
+    session: &Session<'_>,
+    check: &'static str,
+    path: &str,
+    unchecked: &mut Vec<(&'static str, String)>,
+) -> Option<T> {
+    let response = session.ask::<T>(Request::get(path)).await;
+    response.map(|it| it.0).map_err(|err| unchecked.push((check, err.what.into()))).ok()
+}
+
+fn print(session: &mut Session<'_>, findings: &[Finding]) -> Result<()> {
+    if session.is_json() {
+        return session.json(&findings);
+    }
+    if session.is_for_people() {
+        let lines: String = findings.iter().map(|it| lines(session, it)).collect();
+        return session.data(&lines);
+    }
+    let mut table = Table::new(&["CHECK", "STATUS", "WHAT", "REMEDY"]);
+    for it in findings {
+        let remedy = it.remedy.as_deref().unwrap_or_default();
+        table.row(vec![it.check.into(), it.status.word().into(), (&it.what).into(), remedy.into()]);
+    }
+    session.table(&table, "")
 }
 
 fn lines(session: &Session<'_>, finding: &Finding) -> String {

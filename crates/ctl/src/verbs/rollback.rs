@@ -16,7 +16,7 @@ use serde_json::json;
 pub struct Rollback {
     /// The app, pod or group, such as /shop/web or /shop
     #[arg(value_parser = text::id)]
-    id: String,
+    pub(super) id: String,
     /// The version to go back to, as `ekiden app versions` lists them; without it the last one that had another definition
     /// and went well
     #[arg(long, value_name = "VERSION")]

@@ -177,8 +177,8 @@ impl Run {
             if seen.status != "running" {
                 break seen;
             }
-            n_polls = n_polls.saturating_add(1);
-            if n_polls > QUIET_POLLS && !output.as_ref().is_some_and(Output::has_started) {
+            n_polls = if output.as_ref().is_some_and(Output::is_active) { 0 } else { n_polls.saturating_add(1) };
+            if n_polls > QUIET_POLLS {
                 for it in reasons.new_among(&seen.waiting) {
                     session.note(it);
                 }

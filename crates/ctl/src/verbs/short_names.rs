@@ -4,6 +4,7 @@ use super::Verb;
 use super::app::App;
 use super::delay::Delay;
 use super::deployment::Deployment;
+use super::job::Job;
 use super::task::Task;
 use crate::error::Kind;
 use crate::remote::Request;
@@ -25,6 +26,7 @@ pub(super) async fn resolve(mut verb: Verb, session: &Session<'_>) -> Verb {
             | Verb::Unlock(_)
             | Verb::Locks(_)
             | Verb::Rollback(_)
+            | Verb::App(App::Rollback(_))
     );
     if let Some(id) = app_id(&mut verb).filter(|it| !it.starts_with('/'))
         && let Some(project) = project(session)
@@ -57,6 +59,8 @@ fn app_id(verb: &mut Verb) -> Option<&mut String> {
         Verb::Explain(it) => Some(&mut it.id),
         Verb::Lock(it) => Some(&mut it.id),
         Verb::Unlock(it) => Some(&mut it.id),
+        Verb::Rollback(it) | Verb::App(App::Rollback(it)) => Some(&mut it.id),
+        Verb::Job(Job::Show(it)) => Some(&mut it.id),
         Verb::Pin(it) => Some(&mut it.id),
         Verb::Unpin(it) => Some(&mut it.id),
         Verb::Delay(Delay::Reset(it)) => Some(&mut it.id),

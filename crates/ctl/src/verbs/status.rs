@@ -53,7 +53,15 @@ impl<'a> Trouble<'a> {
     fn of_app(it: &'a AppSummary) -> Option<Self> {
         let AppStatus { status, since, restarts, .. } = &it.how;
         let is_fine = matches!(status.as_str(), "running" | "deploying" | "idle" | "suspended");
-        (!is_fine).then(|| Self { what: &it.id, status, said: said(&it.how), since: Some(since), restarts: *restarts })
+        let outdated = outdated(it);
+        let said = outdated.as_ref().map_or_else(|| said(&it.how), |old| format!("{}; {old}", said(&it.how)));
+        (!is_fine || outdated.is_some()).then(|| Self {
+            what: &it.id,
+            status,
+            said,
+            since: Some(since),
+            restarts: *restarts,
+        })
     }
 
     fn of_node(it: &'a Node) -> Option<Self> {
@@ -149,8 +157,11 @@ fn one(session: &mut Session<'_>, app: &AppSummary, value: &Value) -> Result<()>
     if let Some(restarts) = restarts(session, &app.how) {
         field("restarts", restarts);
     }
-    field("image", app.image.clone().unwrap_or_else(|| "-".to_owned()));
+    field("image", images(app));
     field("version", format!("{} ({} ago)", app.version, text::age(now_ms, &app.version)));
+    if let Some(outdated) = outdated(app) {
+        field("outdated", format!("{outdated}, because the last deployment did not finish"));
+    }
     if let Some(deployment) = &app.deployment {
         field("deployment", deployment.clone());
     }
@@ -163,6 +174,30 @@ fn one(session: &mut Session<'_>, app: &AppSummary, value: &Value) -> Result<()>
         session.note(&format!("`{next}` says why, and what to do"));
     }
     Ok(())
+}
+
+/// The images that an app's instances run, followed by the desired one if none runs that.
+pub(super) fn images(app: &AppSummary) -> String {
+    let (desired, running) = (app.image.as_deref().unwrap_or("-"), &app.running_images);
+    match &running[..] {
+        [] => desired.to_owned(),
+        _ if running.iter().any(|it| it == desired) => running.join(","),
+        _ => format!("{} (desired: {desired})", running.join(",")),
+    }
+}
+
+/// Describes the instances that run an earlier version although no deployment is replacing them.
+pub(super) fn outdated(app: &AppSummary) -> Option<String> {
+    let n = app.instances.outdated as usize;
+    (n > 0 && app.deployment.is_none()).then(|| format!("{} on an old version", text::count(n, "instance")))
+}
+
+/// An app's status in a list, with a mention of instances that were left on an old version.
+pub(super) fn list_cell(app: &AppSummary) -> Cell {
+    match outdated(app) {
+        Some(_) => Cell::toned(format!("{} (old version)", said(&app.how)), Tone::Bad),
+        None => cell(&app.how),
+    }
 }
 
 /// What says more of an app that is not as it should be.

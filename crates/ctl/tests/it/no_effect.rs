@@ -42,8 +42,7 @@ async fn commands_report_what_they_left_undone() {
 
 #[tokio::test]
 async fn a_closed_pipe_hides_no_failure() {
-    let token =
-        json!({ "name": "ci", "role": "viewer", "scope": "/", "token": "secret", "since": V1, "by": "anna" });
+    let token = json!({ "name": "ci", "role": "viewer", "scope": "/", "token": "secret", "since": V1, "by": "anna" });
     let fake = Fake::new()
         .on(&format!("GET /v3/deployments/{ID}"), 200, deployment("cancelled", 0, 0, &[]))
         .on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 3, V1)))

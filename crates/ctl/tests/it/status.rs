@@ -140,3 +140,27 @@ async fn apps_and_groups_have_pages() {
         check(&said, &format!("-- stdout\nhttp://fake/ui/{page}\n-- exit 0\n"));
     }
 }
+
+#[tokio::test]
+async fn instances_left_on_an_old_version_are_shown() {
+    let mut web = summary("/demo/web", "running", "", [3, 3, 3]);
+    (web["image"], web["runningImages"], web["instances"]["outdated"]) = (json!("web:2"), json!(["web:1"]), json!(3));
+    let fake = Fake::new()
+        .on("GET /v2/leader", 200, json!({ "leader": "10.0.0.1:8080" }))
+        .on("GET /v3/nodes", 200, json!({ "nodes": [] }))
+        .on("GET /v3/apps", 200, json!({ "apps": [web] }))
+        .on("GET /v3/apps?kind=app", 200, json!({ "apps": [web] }))
+        .on("GET /v3/apps/demo/web", 200, &web)
+        .on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 3, V1)))
+        .on("PUT /v2/apps/demo/web?strict=true", 200, accepted(V1));
+    for (line, expect, exit_code) in [
+        ("app list", "web:1 (desired: web:2)  running (old version)", 0),
+        ("status", "running; 3 instances on an old version", 0),
+        ("status /demo/web", "web:1 (desired: web:2)", 0),
+        ("app update /demo/web image=web:2", "warning: /demo/web already has this definition", 0),
+        ("app update /demo/web image=web:2 --wait", "but has 3 instances on an old version", 3),
+    ] {
+        let seen = fake.run(line).await;
+        assert!(seen.contains(expect) && seen.ends_with(&format!("-- exit {exit_code}\n")), "{line}: {seen}");
+    }
+}

@@ -122,6 +122,7 @@ mod tests {
             ("run: ''", "run: must not be empty"),
             ("ports: { http: { port: 80, host: 99999 } }", "ports.http.host: must be 65535 or less"),
             ("ports: { http: { port: 80, service: -1 } }", "ports.http.service: must be 0 or more"),
+            ("ports: { a: { port: 1, host: 5 }, b: { port: 2, host: 5 } }", "ports: Ports must be unique"),
             ("ports: { HTTP: 80 }", "ports.HTTP: must fully match"),
             ("health: { command: x, every: 0s }", "health.every: must be 1 or more"),
             ("health: [{ command: x, fails: -1 }]", "health.fails: must be 0 or more"),

@@ -77,8 +77,8 @@ fn row(session: &Session<'_>, app: &AppSummary) -> Vec<Cell> {
         Cell::right(if there.checked { there.healthy.to_string() } else { "-".to_owned() }),
         Cell::right(text::number(app.cpus.0)),
         Cell::right(text::mebibytes(app.mem.0)),
-        app.image.as_deref().unwrap_or("-").into(),
-        status::cell(&app.how),
+        status::images(app).into(),
+        status::list_cell(app),
         Cell::toned(version, Tone::Muted),
     ];
     if session.is_wide() {

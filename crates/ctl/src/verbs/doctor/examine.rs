@@ -1,5 +1,6 @@
 //! What is wrong with a cluster, of what was seen of it: a function.
 
+use super::apps;
 use crate::follow::declines_everywhere;
 use crate::text;
 use api::v2::QueueItem;
@@ -34,6 +35,9 @@ pub(super) struct Seen {
     pub(super) breaker: Option<v3::Breaker>,
     pub(super) deployments: Option<Vec<v3::Deployment>>,
     pub(super) queue: Option<Vec<QueueItem>>,
+    pub(super) apps: Vec<v3::AppSummary>,
+    /// The checks whose data the server did not return, and why.
+    pub(super) unchecked: Vec<(&'static str, String)>,
     /// What runs on this machine, or why not.
     pub(super) machine: Vec<(&'static str, Result<String, String>)>,
     /// This program's version.
@@ -117,7 +121,11 @@ pub(super) fn examine(seen: &Seen) -> Vec<Finding> {
         all.extend([nodes(it, seen.breaker.as_ref()), orphans(it)].concat());
     }
     all.extend(seen.deployments.iter().flat_map(|it| deployments(it, seen.now_ms)));
-    all.extend(seen.queue.iter().flat_map(|it| waiting(it)));
+    all.extend(seen.queue.iter().flat_map(|it| app_health(it, seen)));
+    // A cluster without a leader fails every other request, which adds nothing.
+    if all.iter().all(|it| it.status != Mark::Wrong) {
+        all.extend(unchecked(seen));
+    }
     all.extend(seen.machine.iter().flat_map(|(name, it)| machine(name, it)));
     all
 }
@@ -330,9 +338,27 @@ fn deployments(deployments: &[v3::Deployment], now_ms: u64) -> Vec<Finding> {
     check.or(format!("{} under way, none is stuck", under_way.len()))
 }
 
-fn waiting(queue: &[QueueItem]) -> Vec<Finding> {
+fn unchecked(seen: &Seen) -> impl Iterator<Item = Finding> {
+    // A token for one group cannot see the servers, but a check without the apps proves nothing.
+    let status = if seen.queue.is_none() { Mark::Wrong } else { Mark::Odd };
+    seen.unchecked.iter().map(move |(check, why)| Finding {
+        check,
+        status,
+        what: format!("not checked: {why}"),
+        remedy: Some("check your access with `ekiden whoami`, then try again".to_owned()),
+    })
+}
+
+fn app_health(queue: &[QueueItem], seen: &Seen) -> Vec<Finding> {
     let mut check = Check::new("apps");
-    for it in queue {
+    let mut reported = BTreeSet::new();
+    for app in &seen.apps {
+        let Some(problem) = apps::problem(app, seen.now_ms) else { continue };
+        let status = if problem.is_severe { Mark::Wrong } else { Mark::Odd };
+        check.add(status, problem.what, format!("see `ekiden explain {0}` and `ekiden logs {0}`", app.id));
+        reported.insert(app.id.as_str());
+    }
+    for it in queue.iter().filter(|it| !reported.contains(it.id())) {
         let (id, n) = (it.id(), text::count(it.count as usize, "instance"));
         if !it.delay.overdue {
             let remedy = format!("`ekiden queue {id}` shows its last lines");
@@ -342,7 +368,10 @@ fn waiting(queue: &[QueueItem]) -> Vec<Finding> {
             check.add(Mark::Odd, what, format!("`ekiden queue {id}` says what each node lacks"));
         }
     }
-    check.or("none waits")
+    if seen.apps.is_empty() {
+        return check.or("none waits");
+    }
+    check.or(format!("{}, no problems", text::count(seen.apps.len(), "app")))
 }
 
 fn machine(name: &'static str, seen: &Result<String, String>) -> Vec<Finding> {
@@ -419,6 +448,8 @@ mod tests {
             nodes: Some(vec![node("vm-1", "ready", None)]),
             deployments: Some(Vec::new()),
             queue: Some(Vec::new()),
+            apps: Vec::new(),
+            unchecked: Vec::new(),
             machine: vec![("docker", Ok("answers".to_owned()))],
             version: "1.0.0".to_owned(),
             now_ms: NOW_MS,
@@ -455,7 +486,19 @@ mod tests {
     #[test]
     fn each_fault_is_found_with_its_remedy() {
         type Break = fn(&mut Seen);
-        let cases: [(Break, &[&str]); 16] = [
+        let cases: [(Break, &[&str]); 19] = [
+            (
+                |it| {
+                    let how = v3::AppStatus { status: "crash-looping".to_owned(), ..v3::AppStatus::default() };
+                    it.apps.push(v3::AppSummary { id: "/db".to_owned(), how, ..v3::AppSummary::default() });
+                },
+                &["✗ apps: /db is crash-looping (0/0 running)"],
+            ),
+            (|it| it.unchecked.push(("members", "denied".to_owned())), &["! members: not checked: denied"]),
+            (
+                |it| (it.queue, it.unchecked) = (None, vec![("apps", "denied".to_owned())]),
+                &["✗ apps: not checked: denied"],
+            ),
             (
                 |it| it.servers.push(("http://b".to_owned(), Some("refused".to_owned()))),
                 &["! servers: http://b: refused"],

@@ -15,7 +15,7 @@ use std::time::Duration;
 pub struct Show {
     /// The job, such as /pay/backup
     #[arg(value_parser = text::id)]
-    id: String,
+    pub(in crate::verbs) id: String,
 }
 
 impl Show {

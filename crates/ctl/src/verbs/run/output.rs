@@ -53,9 +53,9 @@ impl Output {
         Self { request, stream: Stream::new(false, None), received: Received::default() }
     }
 
-    /// Whether a container of the run has started.
-    pub(super) fn has_started(&self) -> bool {
-        !self.received.tasks.is_empty()
+    /// Whether a container of the run may be writing output.
+    pub(super) fn is_active(&self) -> bool {
+        self.received.tasks.values().any(|it| *it != Task::Closed)
     }
 
     /// Copies the output that is new since the last call.
