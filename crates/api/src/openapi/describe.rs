@@ -489,6 +489,7 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
                 text("stream", "`stdout` or `stderr` only."),
                 text("grep", "Only lines in which this regular expression is found."),
                 flag("invert", "Only lines in which it is not."),
+                flag("exact", "Return a job's exact output as Base64 chunks, where its node has captured it."),
                 flag("times", "Whether each line of text begins with its time."),
                 flag("names", "Whether each line of text names its instance."),
                 text("download", "`plain` or `gz`: as a file with a name."),

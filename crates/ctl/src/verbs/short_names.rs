@@ -2,10 +2,12 @@
 
 use super::Verb;
 use super::app::App;
+use super::data::Data;
 use super::delay::Delay;
 use super::deployment::Deployment;
 use super::job::Job;
 use super::task::Task;
+use super::volume::Volume;
 use crate::error::Kind;
 use crate::remote::Request;
 use crate::session::Session;
@@ -25,6 +27,7 @@ pub(super) async fn resolve(mut verb: Verb, session: &Session<'_>) -> Verb {
             | Verb::Lock(_)
             | Verb::Unlock(_)
             | Verb::Locks(_)
+            | Verb::Volume(_)
             | Verb::Rollback(_)
             | Verb::App(App::Rollback(_))
     );
@@ -70,6 +73,15 @@ fn app_id(verb: &mut Verb) -> Option<&mut String> {
         Verb::App(App::Stop(it)) => Some(&mut it.id),
         Verb::App(App::Update(it)) => Some(&mut it.id),
         Verb::App(App::Versions(it)) => Some(&mut it.id),
+        Verb::App(App::Show(it)) => Some(&mut it.id),
+        Verb::App(App::Scale(it)) => Some(&mut it.id),
+        Verb::App(App::Remove(it)) => Some(&mut it.id),
+        Verb::Data(Data::Snapshot(it)) => Some(&mut it.app),
+        Verb::Data(Data::Import(it)) => Some(&mut it.options.app),
+        Verb::Data(Data::Reset(it)) => Some(&mut it.options.app),
+        Verb::Data(Data::Clear(it)) => Some(&mut it.options.app),
+        Verb::Data(Data::Cancel(it)) => Some(&mut it.app),
+        Verb::Volume(Volume::List(it)) => it.app.as_mut(),
         _ => None,
     }
 }

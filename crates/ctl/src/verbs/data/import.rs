@@ -19,7 +19,7 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Clone, Debug, Args)]
 pub struct Import {
     #[command(flatten)]
-    options: ImportOptions,
+    pub(in crate::verbs) options: ImportOptions,
     /// The snapshot: /staging-db for the latest of that name, or /staging-db@2026-12-24T13:05:00.000Z
     snapshot: String,
 }
@@ -28,14 +28,14 @@ pub struct Import {
 #[derive(Clone, Debug, Args)]
 pub struct Reset {
     #[command(flatten)]
-    options: ImportOptions,
+    pub(in crate::verbs) options: ImportOptions,
 }
 
 /// Replace an app's data with an empty volume.
 #[derive(Clone, Debug, Args)]
 pub struct Clear {
     #[command(flatten)]
-    options: ImportOptions,
+    pub(in crate::verbs) options: ImportOptions,
 }
 
 /// Cancel a running import and return the app to its previous data.
@@ -43,15 +43,15 @@ pub struct Clear {
 pub struct Cancel {
     /// The app, such as /shop/db
     #[arg(value_parser = text::id)]
-    app: String,
+    pub(in crate::verbs) app: String,
 }
 
 /// The arguments that all kinds of import share.
 #[derive(Clone, Debug, Args)]
-struct ImportOptions {
+pub(in crate::verbs) struct ImportOptions {
     /// The app, such as /shop/db
     #[arg(value_parser = text::id)]
-    app: String,
+    pub(in crate::verbs) app: String,
     /// Do not ask for confirmation
     #[arg(long, short)]
     yes: bool,

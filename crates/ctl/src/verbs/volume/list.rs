@@ -14,7 +14,7 @@ use clap::Args;
 pub struct List {
     /// Show only the volumes of this app or group, such as /shop/db
     #[arg(value_name = "APP", value_parser = text::id)]
-    app: Option<String>,
+    pub(in crate::verbs) app: Option<String>,
     /// Show only the volumes on this node
     #[arg(long, value_name = "NODE")]
     node: Option<String>,
