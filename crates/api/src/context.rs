@@ -208,7 +208,7 @@ impl<C: ControlPlane> Api<C> {
     /// Proposes a change in the name of who asks, who should hold no state by then: what is held is copied where it is
     /// changed, and freed by whoever lets go of it last.
     pub(crate) async fn submit(&self, request: &Request, mut command: Command) -> Result<Applied, SubmitError> {
-        self.images.look_up_in(&self.control, &mut command).await;
+        self.images.look_up_in(&self.control, &mut command, &request.unpinned).await;
         self.control.submit(request.principal(), command).await
     }
 

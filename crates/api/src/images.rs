@@ -5,13 +5,14 @@
 //! they reach the registries, and have the credentials.
 
 use crate::control::{ControlPlane, Freshness};
+use crate::from_wire::Warning;
 use cluster::agent::ImageAnswer;
-use cluster::{AppSpec, Command, GroupUpdate, State, registry_of};
+use cluster::{AppSpec, Command, GroupUpdate, PathId, State, registry_of};
 use futures::{StreamExt, stream};
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
-use tokio::time::timeout;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::time::{Instant, timeout_at};
 
 /// So many names are looked up at once.
 const ASKED_AT_ONCE: usize = 16;
@@ -19,8 +20,8 @@ const ASKED_AT_ONCE: usize = 16;
 /// So many nodes are asked before a registry is taken for away.
 const NODES_ASKED: usize = 2;
 
-/// Nobody waits longer for one name: what cannot be looked up is deployed by its tag.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(4);
+/// How long a request waits for all its lookups. A tag that is still unresolved then is deployed unpinned.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// A registry that was not reached is left alone for so long: not every deploy shall wait for it.
 const LEFT_ALONE_FOR: Duration = Duration::from_mins(1);
@@ -32,85 +33,143 @@ pub(crate) struct Images {
     silent: Arc<Mutex<BTreeMap<String, Instant>>>,
 }
 
+/// The tags that one request could not pin.
+#[derive(Debug, Default)]
+pub(crate) struct Unpinned {
+    /// They are not looked up again during the request.
+    names: Mutex<BTreeSet<String>>,
+    warnings: Mutex<Vec<Warning>>,
+}
+
+impl Unpinned {
+    /// Takes the warnings that are not yet in the response.
+    pub(crate) fn take_warnings(&self) -> Vec<Warning> {
+        std::mem::take(&mut *lock(&self.warnings))
+    }
+}
+
+/// A tag's digest; `None` if there is nothing to pin; or why the lookup failed.
+type Resolution = Result<Option<String>, String>;
+
 impl Images {
     /// Looks up what is new in a command.
-    pub(crate) async fn look_up_in<C: ControlPlane>(&self, control: &C, command: &mut Command) {
+    pub(crate) async fn look_up_in<C: ControlPlane>(&self, control: &C, command: &mut Command, unpinned: &Unpinned) {
+        let mut specs = Vec::new();
         match command {
-            Command::PutApps { apps, .. } => {
-                self.look_up(control, &mut apps.iter_mut().map(|it| &mut it.0).collect::<Vec<_>>(), false).await;
-            }
+            Command::PutApps { apps, .. } => specs.extend(apps.iter_mut().map(|it| &mut it.0)),
             Command::Deploy { order } | Command::PutEnvironment { order, .. } => {
-                self.look_up(control, &mut order.apps.iter_mut().map(|it| &mut it.0).collect::<Vec<_>>(), false).await;
+                specs.extend(order.apps.iter_mut().map(|it| &mut it.0));
             }
-            Command::PutGroup { update, .. } => {
-                let mut specs = Vec::new();
-                collect(update, &mut specs);
-                self.look_up(control, &mut specs, false).await;
-            }
+            Command::PutGroup { update, .. } => collect(update, &mut specs),
             _ => {}
         }
+        self.look_up(control, &mut specs, false, unpinned).await;
     }
 
     /// Looks up what the names of images stand for that these apps do not have yet; of all that may have changed, where
-    /// it is to be `refreshed`.
-    pub(crate) async fn look_up<C: ControlPlane>(&self, control: &C, specs: &mut [&mut AppSpec], refreshed: bool) {
+    /// it is to be `refreshed`. Failures go to `unpinned`.
+    pub(crate) async fn look_up<C: ControlPlane>(
+        &self,
+        control: &C,
+        specs: &mut [&mut AppSpec],
+        refreshed: bool,
+        unpinned: &Unpinned,
+    ) {
         let open = |it: &AppSpec| it.run.tagged().any(|name| !it.run.digests.contains_key(name));
         if !specs.iter().any(|it| open(it)) {
             return;
         }
-        let names: BTreeMap<String, AppSpec> = {
+        // For each name, one app per registry credential.
+        let mut names: BTreeMap<String, BTreeMap<Option<PathId>, AppSpec>> = BTreeMap::new();
+        {
             let Ok(state) = control.view(Freshness::Local).await else { return };
-            let new = specs.iter().flat_map(|spec| {
-                let is_new =
-                    |name: &&str| !spec.run.digests.contains_key(*name) && (refreshed || !has(&state, spec, name));
-                spec.run.tagged().filter(is_new).map(|it| (it.to_owned(), AppSpec::clone(spec)))
-            });
-            new.collect()
-        };
-        if names.is_empty() {
-            return;
-        }
-        let ask = |(name, spec): (String, AppSpec)| async move {
-            self.digest(control, &name, &spec).await.map(|it| (name, it))
-        };
-        let found = stream::iter(names).map(ask).buffer_unordered(ASKED_AT_ONCE).filter_map(async |it| it);
-        let found: BTreeMap<String, String> = found.collect().await;
-        for spec in specs {
-            let own = spec.run.tagged().filter_map(|it| found.get_key_value(it));
-            let own: Vec<_> = own.map(|(name, digest)| (name.clone(), digest.clone())).collect();
-            if !own.is_empty() {
-                spec.run.digests.extend(own);
+            let tried = lock(&unpinned.names);
+            for spec in &*specs {
+                let login = state.registry_login(spec).map(|it| it.path.clone());
+                for name in spec.run.tagged().filter(|it| !spec.run.digests.contains_key(*it) && !tried.contains(*it)) {
+                    if refreshed || !has(&state, spec, name) {
+                        let apps = names.entry(name.to_owned()).or_default();
+                        apps.entry(login.clone()).or_insert_with(|| AppSpec::clone(spec));
+                    }
+                }
             }
+        }
+        let deadline = Instant::now() + LOOKUP_TIMEOUT;
+        let resolve = |(name, apps): (String, BTreeMap<Option<PathId>, AppSpec>)| async move {
+            let mut resolution = Ok(None);
+            for spec in apps.values() {
+                resolution = self.resolve(control, &name, spec, deadline).await;
+                if matches!(resolution, Ok(Some(_))) {
+                    break;
+                }
+            }
+            (name, resolution)
+        };
+        let found: BTreeMap<String, Resolution> =
+            stream::iter(names).map(resolve).buffer_unordered(ASKED_AT_ONCE).collect().await;
+        for spec in specs {
+            let own = spec.run.tagged().filter_map(|it| Some((it.to_owned(), found.get(it)?.clone().ok()??)));
+            let own: Vec<_> = own.collect();
+            spec.run.digests.extend(own);
+        }
+        for (name, resolution) in found.into_iter().filter(|it| !matches!(it.1, Ok(Some(_)))) {
+            if let Err(reason) = resolution {
+                tracing::warn!(image = name, reason, "cannot resolve the image's tag to a digest");
+                lock(&unpinned.warnings).push(warning(&name, &reason, refreshed));
+            }
+            lock(&unpinned.names).insert(name);
         }
     }
 
-    async fn digest<C: ControlPlane>(&self, control: &C, name: &str, spec: &AppSpec) -> Option<String> {
+    async fn resolve<C: ControlPlane>(&self, control: &C, name: &str, spec: &AppSpec, deadline: Instant) -> Resolution {
         let registry = registry_of(name);
         let is_silent = |at: &Instant| at.elapsed() < LEFT_ALONE_FOR;
-        if self.silent.lock().unwrap_or_else(PoisonError::into_inner).get(registry).is_some_and(is_silent) {
-            return None;
+        if lock(&self.silent).get(registry).is_some_and(is_silent) {
+            return Err(format!("a lookup in {registry} got no response less than a minute ago"));
         }
         // One node that does not reach it says nothing of the registry.
-        let mut reasons = Vec::new();
+        let (mut reasons, mut is_unresponsive) = (Vec::new(), true);
         for node in control.answering().into_iter().take(NODES_ASKED) {
-            let answer = timeout(ANSWERED_WITHIN, control.image(&node, name, spec).next()).await;
-            match answer {
-                Ok(Some(ImageAnswer::Digest(digest))) => return Some(digest),
-                Ok(Some(ImageAnswer::End) | None) => return None,
+            match timeout_at(deadline, control.image(&node, name, spec).next()).await {
+                Ok(Some(ImageAnswer::Digest(digest))) => return Ok(Some(digest)),
+                Ok(Some(ImageAnswer::End) | None) => return Ok(None),
                 Ok(Some(ImageAnswer::Failed { reason })) => reasons.push(format!("{node}: {reason}")),
-                Err(_) => reasons.push(format!("{node}: no answer within {} s", ANSWERED_WITHIN.as_secs())),
+                Ok(Some(ImageAnswer::Unresolved { reason })) => {
+                    is_unresponsive = false;
+                    reasons.push(format!("{node}: {reason}"));
+                }
+                Err(_) => {
+                    reasons.push(format!("the lookups took more than {} s", LOOKUP_TIMEOUT.as_secs()));
+                    return Err(reasons.swap_remove(0));
+                }
             }
         }
-        if reasons.is_empty() {
-            return None;
+        let Some(reason) = reasons.into_iter().next() else { return Ok(None) };
+        if is_unresponsive {
+            let mut silent = lock(&self.silent);
+            silent.retain(|_, at| is_silent(at));
+            silent.insert(registry.to_owned(), Instant::now());
         }
-        let reason = reasons.join("; ");
-        tracing::info!(image = name, reason, "its registry was not reached: the image is deployed by its tag");
-        let mut silent = self.silent.lock().unwrap_or_else(PoisonError::into_inner);
-        silent.retain(|_, at| is_silent(at));
-        silent.insert(registry.to_owned(), Instant::now());
-        None
+        Err(reason)
     }
+}
+
+fn warning(name: &str, reason: &str, refreshed: bool) -> Warning {
+    /// The warning must fit into a header, and a registry may respond with a whole page.
+    const REASON_MAX: usize = 500;
+    let reason: String = reason.split_whitespace().collect::<Vec<_>>().join(" ").chars().take(REASON_MAX).collect();
+    let effect = if refreshed {
+        "apps keep the digest they have, if any"
+    } else {
+        "instances may run different images if the tag moves"
+    };
+    let message =
+        format!("cannot pin the tag to a digest ({reason}), so {effect}. Run `ekiden deploy --refresh` to try again");
+    Warning { path: name.to_owned(), message, is_void: false }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Whether the app has an image of this name already, looked up or not.

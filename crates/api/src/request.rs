@@ -3,6 +3,7 @@
 use crate::connection::watch::Watch;
 use crate::error::{Error, Missing};
 use crate::from_wire::{Problems, Warning};
+use crate::images::Unpinned;
 use crate::json;
 use crate::origin;
 use crate::routes::Params;
@@ -45,6 +46,8 @@ pub(crate) struct Request {
     pub(crate) connection: Option<Watch>,
     /// The same, for something else than HTTP, where the client asks for that.
     pub(crate) upgrade: Option<OnUpgrade>,
+    /// The image tags that this request could not pin to a digest.
+    pub(crate) unpinned: Unpinned,
 }
 
 impl Request {

@@ -10,6 +10,9 @@ use crate::context::Api;
 use crate::control::{ControlPlane, Freshness, Leadership, SubmitError};
 use crate::dispatch::dispatch;
 use crate::error::Error;
+use crate::from_wire::Warning;
+use crate::handlers::add_warnings;
+use crate::images::Unpinned;
 use crate::line::Patience;
 use crate::login::Fault;
 use crate::origin;
@@ -152,13 +155,29 @@ impl<C: ControlPlane> Api<Scoped<C>> {
                 answer => return answer,
             }
         }
-        let request =
-            Request { params, query, headers, body, peer, visitor, address, begun, is_secure, connection, upgrade };
+        let unpinned = Unpinned::default();
+        let request = Request {
+            params,
+            query,
+            headers,
+            body,
+            peer,
+            visitor,
+            address,
+            begun,
+            is_secure,
+            connection,
+            upgrade,
+            unpinned,
+        };
         let request = Arc::new(request);
         if !has_own_type(endpoint) && !request.accepts("application/json") {
             return Err(Error::NotAcceptable);
         }
-        let answer = api.dispatch_in_turn(endpoint, &request, &drawn, patience.as_mut()).await;
+        let mut answer = api.dispatch_in_turn(endpoint, &request, &drawn, patience.as_mut()).await;
+        if let Ok(response) = &mut answer {
+            append_warnings(response, &request.unpinned.take_warnings());
+        }
         if is_audited(endpoint, &method) && !matches!(answer, Err(Error::Submit(SubmitError::NotLeader { .. }))) {
             let status = answer.as_ref().map_or_else(|it| it.answer().0, Response::status);
             let asker = request.visitor.principal.asker();
@@ -185,6 +204,20 @@ impl<C: ControlPlane> Api<Scoped<C>> {
             }
             answer => answer,
         }
+    }
+}
+
+/// Adds warnings to those that the response's header already has.
+fn append_warnings(response: &mut Response, warnings: &[Warning]) {
+    const HEADER: &str = "x-ekiden-warnings";
+    if warnings.is_empty() {
+        return;
+    }
+    let earlier = response.headers_mut().remove(HEADER);
+    add_warnings(response, warnings);
+    let both: Vec<&[u8]> = earlier.iter().chain(response.headers().get(HEADER)).map(HeaderValue::as_bytes).collect();
+    if let Ok(joined) = HeaderValue::from_bytes(&both.join(&b"; "[..])) {
+        response.headers_mut().insert(HEADER, joined);
     }
 }
 

@@ -419,6 +419,7 @@ impl ControlPlane for Fake {
         let answer = match inner.images.get(name).map(String::as_str) {
             None => ImageAnswer::End,
             Some("-") => ImageAnswer::Failed { reason: "no such host".to_owned() },
+            Some(text) if !text.starts_with("sha256:") => ImageAnswer::Unresolved { reason: text.to_owned() },
             Some(digest) => ImageAnswer::Digest(digest.to_owned()),
         };
         stream::iter([answer]).boxed()

@@ -47,7 +47,7 @@ pub(crate) async fn deploy<C: ControlPlane>(api: &Api<C>, request: &Request) -> 
         }
         let (mut order, warnings) = wanted.order(&state)?;
         drop(state);
-        wanted.look_up(api, &mut order).await;
+        wanted.look_up(api, request, &mut order).await;
         request.check_strict(&warnings)?;
         if wanted.plan.as_ref().is_some_and(|it| *it != token(&order)) {
             return Err(Error::StalePlan);
@@ -65,7 +65,7 @@ pub(crate) async fn deploy<C: ControlPlane>(api: &Api<C>, request: &Request) -> 
                 outcome => outcome?,
             };
         let deployment = applied.deployment.ok_or(Rejected::Nothing)?;
-        let warnings = with_shared_services(warnings, &applied);
+        let warnings = with_shared_services([warnings, request.unpinned.take_warnings()].concat(), &applied);
         let deployed = Deployed { deployment, asked, warnings, is_repeated: applied.repeated };
         return answer(api, request, &*api.state().await?, &deployed);
     }
@@ -101,9 +101,9 @@ impl Wanted {
 
 impl Wanted {
     /// Looks up what images are new, or all: it is part of what is planned, and done.
-    pub(super) async fn look_up<C: ControlPlane>(&self, api: &Api<C>, order: &mut Order) {
+    pub(super) async fn look_up<C: ControlPlane>(&self, api: &Api<C>, request: &Request, order: &mut Order) {
         let mut specs: Vec<_> = order.apps.iter_mut().map(|it| &mut it.0).collect();
-        api.images.look_up(&api.control, &mut specs, self.refresh).await;
+        api.images.look_up(&api.control, &mut specs, self.refresh, &request.unpinned).await;
     }
 }
 

@@ -15,8 +15,9 @@ use cluster::{AppId, Command, Order, Principal, Rejected, State};
 pub(crate) async fn plan<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
     let wanted = Wanted::read(&request.object()?)?;
     let state = api.state().await?;
-    let (mut order, warnings) = wanted.order(&state)?;
-    wanted.look_up(api, &mut order).await;
+    let (mut order, mut warnings) = wanted.order(&state)?;
+    wanted.look_up(api, request, &mut order).await;
+    warnings.extend(request.unpinned.take_warnings());
     request.check_strict(&warnings)?;
     let token = super::deploy::token(&order);
     let asked: Vec<String> = order.apps.iter().map(|(spec, _)| spec.id.to_string()).collect();

@@ -123,8 +123,13 @@ pub struct ImageQuery {
 pub enum ImageAnswer {
     /// An image with this digest.
     Digest(String),
-    /// That was all. Alone it says that the registry knows no such image, or tells it not to us.
+    /// That was all. Alone it says that the registry has no such image, or that the image was built on the node.
     End,
+    /// The agent could not resolve the tag. Unlike [`Self::Failed`], this says nothing about other images in the registry.
+    Unresolved {
+        /// Why, for the user.
+        reason: String,
+    },
     /// The registry was not reached.
     Failed {
         /// Why, for people.
