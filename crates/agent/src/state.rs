@@ -136,12 +136,16 @@ fn with_sum(mut bytes: Vec<u8>) -> Vec<u8> {
 }
 
 fn decode(bytes: &[u8]) -> Result<Saved, String> {
-    let (content, sum) = bytes.split_last_chunk::<4>().ok_or("it is too short")?;
-    if crc32fast::hash(content) != u32::from_be_bytes(*sum) {
-        return Err("its checksum is wrong".to_owned());
-    }
+    let current = bytes.split_last_chunk().filter(|(content, sum)| crc32fast::hash(content).to_be_bytes() == **sum);
+    let legacy = || bytes.split_last_chunk().filter(|(content, sum)| fnv1a(content).to_be_bytes() == **sum);
+    let content = current.map(|it| it.0).or_else(|| legacy().map(|it| it.0)).ok_or("its checksum is wrong")?;
     let kept: Kept<Saved> = rmp_serde::from_slice(content).map_err(|it| it.to_string())?;
     if kept.format == FORMAT { Ok(kept.saved) } else { Err(format!("its format is {}", kept.format)) }
+}
+
+/// The checksum that release 46e03b3 wrote: 64-bit FNV-1a.
+fn fnv1a(bytes: &[u8]) -> u64 {
+    bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3))
 }
 
 /// Writes a file whole or not at all: a new one, synced, takes the old one's name.
