@@ -22,7 +22,7 @@ pub(crate) struct Cli {
 }
 
 const AFTER_HELP: &str = "\
-Try it: `ekiden dev` in one terminal; in another `ekiden init web --image nginx --port 80` and `ekiden deploy --wait`.
+Try it: `ekiden dev --data-dir ~/.ekiden-dev` in one terminal; in another `ekiden init web --image nginx --port 80` and `ekiden deploy --wait`.
 
 `ekiden help exit-codes` says what each exit code means, `ekiden help app-file` what can stand in an app file.";
 

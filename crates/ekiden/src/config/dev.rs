@@ -13,7 +13,7 @@ pub(crate) struct DevArgs {
     /// Where the HTTP API is served
     #[arg(long, env = "EKIDEN_LISTEN", default_value = "127.0.0.1:8080", value_name = "IP:PORT")]
     pub(crate) listen: String,
-    /// Where the cluster's state is kept [default: a new temporary directory]
+    /// Keep apps and volumes in this directory across restarts [default: a new temporary directory]
     #[arg(long, env = "EKIDEN_DATA_DIR", value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
     /// The Consul agent that healthy instances are registered with, such as http://127.0.0.1:8500
