@@ -2,6 +2,7 @@
 //! `ekiden agent join`.
 
 use crate::ca::{self, CaArgs};
+use crate::config::{AgentDir, ServerDir};
 use crate::process::say;
 use crate::restore::{self, RestoreArgs};
 use anyhow::{Context, bail, ensure};
@@ -10,7 +11,7 @@ use identity::registry::{Answer, Application, Grant, Joiner};
 use identity::{Authority, Guest, Identity, Invited, Keyring, Papers, Request, Role, Subject};
 use scheduler::recovery::Remains;
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, SystemTime};
 use tokio::time::timeout;
 
@@ -45,22 +46,20 @@ pub(crate) enum AgentVerb {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct InitArgs {
-    /// Where this member keeps its files
-    #[arg(long, env = "EKIDEN_DATA_DIR", default_value = "/var/lib/ekiden/server", value_name = "DIR")]
-    data_dir: PathBuf,
-    /// The cluster's name, as `cluster` in the configuration
-    #[arg(long, env = "EKIDEN_CLUSTER", default_value = "ekiden", value_name = "NAME")]
-    cluster: String,
-    /// Which of the members this is, as `id` in the configuration
-    #[arg(long, env = "EKIDEN_ID", default_value = "1", value_name = "N")]
-    id: u64,
+    #[command(flatten)]
+    dir: ServerDir,
+    /// The cluster name [default: cluster in --config, or ekiden]
+    #[arg(long, env = "EKIDEN_CLUSTER", value_name = "NAME")]
+    cluster: Option<String>,
+    /// This server's ID [default: id in --config, or 1]
+    #[arg(long, env = "EKIDEN_ID", value_name = "N")]
+    id: Option<u64>,
 }
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct InviteArgs {
-    /// Where the member of this machine keeps its files
-    #[arg(long, env = "EKIDEN_DATA_DIR", default_value = "/var/lib/ekiden/server", value_name = "DIR", global = true)]
-    data_dir: PathBuf,
+    #[command(flatten)]
+    dir: ServerDir,
     /// Where the new machine reaches this one [default: the member's own word]
     #[arg(long, value_name = "HOST:PORT", global = true)]
     address: Option<String>,
@@ -89,9 +88,8 @@ enum Who {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct RekeyArgs {
-    /// Where the member of this machine keeps its files
-    #[arg(long, env = "EKIDEN_DATA_DIR", default_value = "/var/lib/ekiden/server", value_name = "DIR")]
-    data_dir: PathBuf,
+    #[command(flatten)]
+    dir: ServerDir,
 }
 
 #[derive(Debug, clap::Args)]
@@ -101,16 +99,14 @@ pub(crate) struct ServerJoinArgs {
     /// What `ekiden server invite` has printed
     #[arg(long, env = "EKIDEN_TOKEN", hide_env_values = true, value_name = "TOKEN")]
     token: String,
-    /// Where this member keeps its files
-    #[arg(long, env = "EKIDEN_DATA_DIR", default_value = "/var/lib/ekiden/server", value_name = "DIR")]
-    data_dir: PathBuf,
+    #[command(flatten)]
+    dir: ServerDir,
 }
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct RecoverArgs {
-    /// Where this member keeps its files
-    #[arg(long, env = "EKIDEN_DATA_DIR", default_value = "/var/lib/ekiden/server", value_name = "DIR")]
-    data_dir: PathBuf,
+    #[command(flatten)]
+    dir: ServerDir,
     /// Do it, instead of only saying what may be lost
     #[arg(long)]
     yes: bool,
@@ -123,9 +119,8 @@ pub(crate) struct AgentJoinArgs {
     /// What `ekiden server invite` has printed
     #[arg(long, env = "EKIDEN_TOKEN", hide_env_values = true, value_name = "TOKEN")]
     token: String,
-    /// Where the agent keeps its files
-    #[arg(long, env = "EKIDEN_DATA_DIR", default_value = "/var/lib/ekiden/agent", value_name = "DIR")]
-    data_dir: PathBuf,
+    #[command(flatten)]
+    dir: AgentDir,
 }
 
 fn number(typed: &str) -> Result<u64, String> {
@@ -140,68 +135,85 @@ pub(crate) async fn server(verb: ServerVerb) -> anyhow::Result<()> {
         ServerVerb::Ca(args) => ca::run(args).await,
         ServerVerb::Recover(args) => recover(&args),
         ServerVerb::Restore(args) => {
-            nobody_yet(&args.data_dir)?;
+            nobody_yet(&args.dir.path()?)?;
             restore::restore(&args)
         }
-        ServerVerb::Join(ServerJoinArgs { address, token, data_dir }) => {
+        ServerVerb::Join(ServerJoinArgs { address, token, dir }) => {
+            let data_dir = dir.path()?;
             nobody_yet(&data_dir)?;
             let (papers, grant) = join(&address, &token, Joiner::Member).await?;
-            let authority = grant.authority.context("the member did not give the authority's key")?;
-            Authority::from_pem(&authority)?.store(&data_dir)?;
-            if let Some(keys) = grant.keys {
-                Keyring::from_text(&keys)?.store(&data_dir)?;
-            }
+            store_keys(&data_dir, &grant)?;
             if !grant.members.is_empty() {
                 identity::keep_members(&data_dir, &grant.members)?;
             }
             papers.store(&data_dir)?;
-            joined(papers.subject(), "ekiden server --config FILE");
+            joined(papers.subject(), &dir.start_command());
             Ok(())
         }
-        ServerVerb::Rekey(args) => rekey(&args.data_dir),
+        ServerVerb::Rekey(args) => rekey(&args.dir.path()?),
     }
 }
 
 /// Does what `ekiden agent VERB` says.
 pub(crate) async fn agent(verb: AgentVerb) -> anyhow::Result<()> {
-    let AgentVerb::Join(AgentJoinArgs { address, token, data_dir }) = verb;
+    let AgentVerb::Join(AgentJoinArgs { address, token, dir }) = verb;
+    let data_dir = dir.path()?;
     let (papers, grant) = join(&address, &token, Joiner::Agent(agent::identity_of(&data_dir))).await?;
     if !grant.members.is_empty() {
         identity::keep_members(&data_dir, &grant.members)?;
     }
     papers.store(&data_dir)?;
-    joined(papers.subject(), "ekiden agent --config FILE");
+    joined(papers.subject(), &dir.start_command());
     Ok(())
 }
 
-/// Makes a cluster's authority, and a member by it.
+/// Stores the CA key and the secret keys that a new server received. Secret keys that it already has are kept.
+pub(crate) fn store_keys(data_dir: &Path, grant: &Grant) -> anyhow::Result<()> {
+    let authority = Authority::from_pem(grant.authority.as_ref().context("the server did not send the CA key")?)?;
+    if let Some(keys) = &grant.keys {
+        let mut keys = Keyring::from_text(keys)?;
+        if let Some(existing) = Keyring::load(data_dir)? {
+            keys.learn(&existing);
+        }
+        keys.store(data_dir)?;
+    }
+    Ok(authority.store(data_dir)?)
+}
+
+/// Issues a server's own certificate. Creates the CA and the secret keys unless the directory already has them.
 pub(crate) fn found(data_dir: &Path, subject: &Subject) -> Result<Authority, identity::Error> {
     let now = SystemTime::now();
-    let authority = Authority::found(&subject.cluster, now)?;
+    let authority = Authority::load(data_dir)?.map_or_else(|| Authority::found(&subject.cluster, now), Ok)?;
     authority.store(data_dir)?;
-    Keyring::found(now)?.store(data_dir)?;
+    if Keyring::load(data_dir)?.is_none() {
+        Keyring::found(now)?.store(data_dir)?;
+    }
     authority.papers(subject, now)?.store(data_dir)?;
     Ok(authority)
 }
 
 fn init(args: &InitArgs) -> anyhow::Result<()> {
-    ensure!(args.id > 0, "0 is no id of a member");
-    ensure!((1..=63).contains(&args.cluster.len()), "the cluster's name must have 1 to 63 characters");
-    nobody_yet(&args.data_dir)?;
+    let (file, data_dir) = (args.dir.settings()?, args.dir.path()?);
+    let id = args.id.or(file.id).unwrap_or(1);
+    let cluster = args.cluster.clone().or(file.cluster).unwrap_or_else(|| "ekiden".to_owned());
+    ensure!(id > 0, "0 is no id of a member");
+    ensure!((1..=63).contains(&cluster.len()), "the cluster's name must have 1 to 63 characters");
+    nobody_yet(&data_dir)?;
     ensure!(
-        Authority::load(&args.data_dir)?.is_none(),
+        Authority::load(&data_dir)?.is_none(),
         "there is an authority in {} already, and no certificate: move both away if this shall be a new cluster",
-        args.data_dir.join(identity::FOLDER).display()
+        data_dir.join(identity::FOLDER).display()
     );
-    let subject = Subject { cluster: args.cluster.clone(), role: Role::Member(args.id), since: 0 };
-    found(&args.data_dir, &subject)?;
-    joined(&subject, "ekiden server --config FILE");
+    let subject = Subject { cluster, role: Role::Member(id), since: 0 };
+    found(&data_dir, &subject)?;
+    joined(&subject, &args.dir.start_command());
     say("Then invite others: `ekiden server invite member`, `ekiden server invite agent`\n");
     Ok(())
 }
 
 /// Has a stopped member go on alone, or says what that would cost.
-fn recover(RecoverArgs { data_dir, yes }: &RecoverArgs) -> anyhow::Result<()> {
+fn recover(RecoverArgs { dir, yes }: &RecoverArgs) -> anyhow::Result<()> {
+    let data_dir = &dir.path()?;
     let dir = data_dir.display();
     let Some(Subject { cluster, role: Role::Member(id), .. }) = known(data_dir) else {
         bail!("{dir} is no data directory of a member");
@@ -259,7 +271,7 @@ fn invite(args: &InviteArgs) -> anyhow::Result<()> {
         Who::Member { id } => (Invited::Member(id), "server"),
         Who::Agent { node_id } => (Invited::Agent(node_id), "agent"),
     };
-    let data_dir = &args.data_dir;
+    let data_dir = &args.dir.path()?;
     let token = identity::invite(data_dir, invited, SystemTime::now(), args.good_for)?;
     let token = token.with_context(|| ca::none_in(data_dir))?;
     let known = args.address.clone().or_else(|| identity::address_of(data_dir));
@@ -310,36 +322,14 @@ pub(crate) fn known(data_dir: &Path) -> Option<Subject> {
     Some(Papers::load(data_dir).ok()??.subject().clone())
 }
 
-/// Who this member is; or what to type, where it is nobody yet, or somebody else.
-pub(crate) fn member(data_dir: &Path, cluster: &str, id: u64) -> Result<Identity, String> {
-    let identity = Identity::load(data_dir).map_err(|it| it.to_string())?;
+/// Loads this server's identity, if it has one, and checks that it matches the configuration.
+pub(crate) fn member(data_dir: &Path, cluster: &str, id: u64) -> Result<Option<Identity>, String> {
+    let Some(identity) = Identity::load(data_dir).map_err(|it| it.to_string())? else { return Ok(None) };
     let dir = data_dir.display();
-    let Some(identity) = identity else {
-        return Err(format!(
-            "this member cannot prove who it is: {dir} has no certificate\n\
-             The first member of a new cluster: ekiden server init --data-dir {dir} --cluster {cluster} --id {id}\n\
-             Another one, on the machine of a member: ekiden server invite member\n\
-             One that has lost its disk: ekiden member remove ID, and then as another one"
-        ));
-    };
     let meant = Subject { cluster: cluster.to_owned(), role: Role::Member(id), since: 0 };
     let Subject { cluster: own, role, .. } = identity.subject();
     if *identity.subject() == meant {
-        return Ok(identity);
+        return Ok(Some(identity));
     }
     Err(format!("{dir} is {role} of cluster `{own}`, and the configuration says {} of `{cluster}`", meant.role))
-}
-
-/// Who this agent is; or what to type, where it is nobody yet.
-pub(crate) fn agent_of(data_dir: &Path) -> Result<Identity, String> {
-    let identity = Identity::load(data_dir).map_err(|it| it.to_string())?;
-    identity.ok_or_else(|| {
-        let named = agent::identity_of(data_dir).map(|it| format!(" --node-id {it:016x}")).unwrap_or_default();
-        format!(
-            "this agent cannot prove who it is: {} has no certificate\n\
-             On the machine of a member: ekiden server invite agent{named}\n\
-             Then here what that prints",
-            data_dir.display()
-        )
-    })
 }

@@ -2,7 +2,7 @@
 
 use crate::config::{AgentArgs, AgentConfig, LogConfig, Violations};
 use crate::server::{listen, registry};
-use crate::{admission, files};
+use crate::{enrollment, files};
 use anyhow::Context;
 use api::metrics::HttpMetrics;
 use api::server::Limits;
@@ -14,21 +14,29 @@ use std::net::SocketAddr;
 use tokio_util::sync::CancellationToken;
 
 /// Checks what was typed.
-pub(crate) fn prepare(args: AgentArgs) -> Result<((AgentConfig, Identity), LogConfig), Violations> {
+pub(crate) fn prepare(args: AgentArgs) -> Result<((AgentConfig, Option<Identity>), LogConfig), Violations> {
     let (config, log) = args.check()?;
-    let identity = admission::agent_of(&config.agent.data_dir).map_err(|it| Violations::one("data_dir", it))?;
+    let identity = Identity::load(&config.agent.data_dir).map_err(|it| Violations::one("data_dir", it.to_string()))?;
     Ok(((config, identity), log))
 }
 
 /// Runs until `shutdown`.
 pub(crate) async fn run(
-    (config, identity): (AgentConfig, Identity),
+    (config, identity): (AgentConfig, Option<Identity>),
     shutdown: CancellationToken,
 ) -> anyhow::Result<()> {
     let registry = registry()?;
     if let Some(address) = config.listen {
         serve_metrics(address, &registry, shutdown.clone()).await?;
     }
+    let agent::Config { data_dir, servers, .. } = &config.agent;
+    let identity = match identity {
+        Some(identity) => identity,
+        None => match shutdown.run_until_cancelled(Box::pin(enrollment::agent(data_dir, servers))).await {
+            Some(enrolled) => enrolled?,
+            None => return Ok(()),
+        },
+    };
     agent::run(config.agent, identity, registry, shutdown).await.context("this agent cannot run")
 }
 

@@ -1,10 +1,11 @@
 //! The cluster's authority, as operators see it: `ekiden server ca` and `ekiden server ca rotate`.
 
+use crate::config::ServerDir;
 use crate::process::say;
 use anyhow::{Context, ensure};
 use identity::{Authority, rotation};
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, SystemTime};
 use tokio::time::{Instant, sleep};
 
@@ -19,9 +20,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct CaArgs {
-    /// Where the member of this machine keeps its files
-    #[arg(long, env = "EKIDEN_DATA_DIR", default_value = "/var/lib/ekiden/server", value_name = "DIR", global = true)]
-    data_dir: PathBuf,
+    #[command(flatten)]
+    dir: ServerDir,
     #[command(subcommand)]
     verb: Option<CaVerb>,
 }
@@ -41,9 +41,10 @@ struct RotateArgs {
 
 /// Does what was typed.
 pub(crate) async fn run(args: CaArgs) -> anyhow::Result<()> {
+    let data_dir = args.dir.path()?;
     match args.verb {
-        None => show(&args.data_dir),
-        Some(CaVerb::Rotate(RotateArgs { overlap })) => rotate(&args.data_dir, overlap).await,
+        None => show(&data_dir),
+        Some(CaVerb::Rotate(RotateArgs { overlap })) => rotate(&data_dir, overlap).await,
     }
 }
 

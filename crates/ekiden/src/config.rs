@@ -5,6 +5,7 @@
 
 mod agent;
 mod backup;
+mod data_dir;
 mod dev;
 mod log;
 mod login;
@@ -15,6 +16,7 @@ mod violations;
 
 pub(crate) use agent::{AgentArgs, AgentConfig};
 pub(crate) use backup::BackupArgs;
+pub(crate) use data_dir::{AgentDir, ServerDir};
 pub(crate) use dev::{DevArgs, DevConfig};
 pub(crate) use log::{LogConfig, LogFormat};
 pub(crate) use login::LoginArgs;

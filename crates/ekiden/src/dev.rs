@@ -57,6 +57,7 @@ pub(crate) async fn run(
         tick: TICK,
         snapshot_entries: SNAPSHOT_ENTRIES,
         holds_formats: false,
+        enrollment: scheduler::Enrollment::default(),
         settings: config.settings,
     };
     let agent = agent::Args {

@@ -3,6 +3,7 @@
 //! [`main`] lists everything it can do. `config/*` says what is typed, in which places, and what it means;
 //! `dev`, `server` and `agent` put the parts of a process together and take them apart again; `admission` is how members
 //! and agents come to a cluster, `restore` how that comes back from a snapshot, `ca` by whom they are known, `certificate` what the API shows its clients.
+//! `enrollment` gets the first certificate of a process that starts without `init` or `join`.
 
 mod admission;
 mod agent;
@@ -11,6 +12,7 @@ mod certificate;
 mod cli;
 mod config;
 mod dev;
+mod enrollment;
 mod estate;
 mod files;
 mod logs;

@@ -36,16 +36,14 @@ where
 {
     let (config, log) = match prepare() {
         Ok(prepared) => prepared,
-        Err(violations) => {
-            say(&violations.to_string());
-            return ExitCode::from(CONFIGURATION);
-        }
+        Err(violations) => return misconfigured(&violations),
     };
     let logging = logs::start(log);
     panics::end_the_process();
     files::raise_limit();
     match run_until_signal(|shutdown| run(config, logging, shutdown)) {
         Ok(()) => ExitCode::SUCCESS,
+        Err(err) if err.is::<Violations>() => misconfigured(&err),
         Err(err) => {
             tracing::error!("{err:#}");
             let is_dismissed = |it: &(dyn std::error::Error + 'static)| {
@@ -54,6 +52,12 @@ where
             if err.chain().any(is_dismissed) { ExitCode::from(CONFIGURATION) } else { ExitCode::FAILURE }
         }
     }
+}
+
+/// Prints the problems of a configuration and returns the exit code for them.
+fn misconfigured(violations: &impl ToString) -> ExitCode {
+    say(&violations.to_string());
+    ExitCode::from(CONFIGURATION)
 }
 
 fn run_until_signal<F>(run: impl FnOnce(CancellationToken) -> F) -> anyhow::Result<()>
@@ -96,6 +100,7 @@ pub(crate) fn once(work: impl Future<Output = anyhow::Result<()>>) -> ExitCode {
     let runtime = runtime::Builder::new_current_thread().enable_all().build();
     match runtime.context("cannot start").and_then(|it| it.block_on(work)) {
         Ok(()) => ExitCode::SUCCESS,
+        Err(err) if err.is::<Violations>() => misconfigured(&err),
         Err(err) => {
             say(&format!("error: {err:#}\n"));
             ExitCode::FAILURE

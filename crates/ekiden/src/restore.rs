@@ -1,5 +1,6 @@
 //! `ekiden server restore`: a cluster that begins again from a snapshot, on this machine.
 
+use crate::config::ServerDir;
 use crate::process::say;
 use anyhow::{Context, bail};
 use api::snapshot;
@@ -14,9 +15,8 @@ pub(crate) struct RestoreArgs {
     /// What `ekiden snapshot save` or a member has written; `-` is stdin
     #[arg(value_name = "FILE")]
     file: PathBuf,
-    /// Where the new member keeps its files: empty, but for the copy of the cluster's keys
-    #[arg(long, env = "EKIDEN_DATA_DIR", default_value = "/var/lib/ekiden/server", value_name = "DIR")]
-    pub(crate) data_dir: PathBuf,
+    #[command(flatten)]
+    pub(crate) dir: ServerDir,
     /// Go on without the cluster's keys, of which no copy is left: each agent is to be invited again, and each secret to be
     /// set anew
     #[arg(long)]
@@ -24,7 +24,8 @@ pub(crate) struct RestoreArgs {
 }
 
 /// Makes a member that has the cluster alone, as it was saved.
-pub(crate) fn restore(RestoreArgs { file, data_dir, without_keys }: &RestoreArgs) -> anyhow::Result<()> {
+pub(crate) fn restore(RestoreArgs { file, dir, without_keys }: &RestoreArgs) -> anyhow::Result<()> {
+    let data_dir = &dir.path()?;
     let name = file.display();
     let bytes = read(file).with_context(|| format!("cannot read {name}"))?;
     let saved = snapshot::read(&bytes).with_context(|| format!("{name} cannot be used"))?;

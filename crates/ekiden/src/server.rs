@@ -2,7 +2,7 @@
 
 use crate::certificate::Kept;
 use crate::config::{LogConfig, ServerArgs, ServerConfig, Violations};
-use crate::{admission, estate, files};
+use crate::{admission, enrollment, estate, files};
 use anyhow::{Context, anyhow};
 use api::logging::Logging;
 use api::metrics::HttpMetrics;
@@ -29,17 +29,28 @@ const HANDOVER_MAX: Duration = Duration::from_secs(2);
 const MEMBERS_WAITING_MAX: usize = 64;
 
 /// Checks what was typed.
-pub(crate) fn prepare(args: ServerArgs) -> Result<((ServerConfig, Identity), LogConfig), Violations> {
+pub(crate) fn prepare(args: ServerArgs) -> Result<((ServerConfig, Option<Identity>), LogConfig), Violations> {
     let mut args = args.with_file()?;
     if let Some(Subject { cluster, role: Role::Member(id), .. }) = args.data_dir.as_deref().and_then(admission::known) {
         args.cluster.get_or_insert(cluster);
         args.id.get_or_insert(id);
     }
     let (mut config, log) = args.check()?;
-    let scheduler::Config { data_dir, cluster, id, members, joined, .. } = &mut config.member;
+    let scheduler::Config { data_dir, cluster, id, members, joined, enrollment, .. } = &mut config.member;
     let wrong = |it| Violations::one("data_dir", it);
     let identity = admission::member(data_dir, cluster, *id).map_err(wrong)?;
     *joined = identity::members_of(data_dir).map_err(|it| wrong(it.to_string()))?;
+    let is_trusted = enrollment.insecure_network || config.link_listen.ip().is_loopback();
+    if identity.is_none() && (joined.is_some() || (members.len() > 1 && !is_trusted)) {
+        let dir = data_dir.display();
+        return Err(wrong(format!(
+            "{dir} has no certificate, and this server is one of several\n\
+             On the first server of a new cluster, run: ekiden server init --data-dir {dir} --cluster {cluster} --id {id}\n\
+             For any other server, run this on the first one, then run its output here: ekiden server invite member --id {id}\n\
+             On a trusted network, you can set insecure_network = true on all servers instead"
+        )));
+    }
+    enrollment.is_first_start = joined.is_none() && identity::address_of(data_dir).is_none();
     let is_here = |link: &str| link.starts_with("127.") || link.starts_with("localhost:") || link.starts_with("[::1]");
     if let (Some(own), Some(others)) = (members.get(id), joined)
         && is_here(&own.link)
@@ -56,13 +67,26 @@ pub(crate) fn prepare(args: ServerArgs) -> Result<((ServerConfig, Identity), Log
 
 /// Serves until `shutdown`.
 pub(crate) async fn run(
-    (config, identity): (ServerConfig, Identity),
+    (config, identity): (ServerConfig, Option<Identity>),
     logging: Arc<dyn Logging>,
     shutdown: CancellationToken,
 ) -> anyhow::Result<()> {
     let registry = registry()?;
-    let http = listen(config.listen).await?;
+    if config.member.enrollment.insecure_network {
+        tracing::warn!(
+            "insecure_network is set: any host that reaches {} can join the cluster without a join token",
+            config.link_listen
+        );
+    }
     let link = listen(config.link_listen).await?;
+    let identity = match identity {
+        Some(identity) => identity,
+        None => match shutdown.run_until_cancelled(Box::pin(enrollment::server(&config, &link))).await {
+            Some(enrolled) => enrolled?,
+            None => return Ok(()),
+        },
+    };
+    let http = listen(config.listen).await?;
     let first_token = first_token(config.listen, config.insecure, &config.member.data_dir);
     let kept = Kept::new(&config, &registry)?;
     let certificate = kept.as_ref().map(Kept::certificate);

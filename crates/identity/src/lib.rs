@@ -15,6 +15,7 @@
 //! | `invitation` | who is invited, and that an invitation is used once |
 //! | [`Keyring`] | what the cluster's secrets are sealed with |
 //! | [`registry`] | what somebody who wants a certificate is answered |
+//! | [`enrollment`] | how a certificate is requested without a join token |
 //! | [`rotation`] | how a member follows the cluster's authority |
 //! | `why` | what went wrong, in words |
 //!
@@ -22,6 +23,7 @@
 
 mod authority;
 mod blocking;
+pub mod enrollment;
 mod files;
 mod identity;
 mod invitation;

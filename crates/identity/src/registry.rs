@@ -1,6 +1,7 @@
 //! What somebody who wants a certificate says, and what a member answers.
 
 use crate::authority::Authority;
+use crate::enrollment::Applicant;
 use crate::identity::Identity;
 use crate::keyring::Keyring;
 use crate::papers::Request;
@@ -39,6 +40,8 @@ pub enum Claim {
     Renewal,
     /// It is a member, as it shows, and wants the keys that this one has: the authority's, and those of secrets.
     Keys,
+    /// It has neither a certificate nor a join token. The response is an [`enrollment::Response`](crate::enrollment::Response).
+    Tokenless(Applicant),
 }
 
 /// What it is answered: a certificate, or why it gets none.
@@ -67,6 +70,7 @@ impl fmt::Debug for Claim {
             Self::Invited { joiner, .. } => f.debug_tuple("Invited").field(joiner).finish(),
             Self::Renewal => f.write_str("Renewal"),
             Self::Keys => f.write_str("Keys"),
+            Self::Tokenless(applicant) => f.debug_tuple("Tokenless").field(applicant).finish(),
         }
     }
 }
@@ -105,7 +109,7 @@ impl Application {
 }
 
 /// The keys of the cluster's secrets that a member has, for another one.
-fn secret_keys(data_dir: &Path) -> Result<Option<String>, Error> {
+pub(crate) fn secret_keys(data_dir: &Path) -> Result<Option<String>, Error> {
     Ok(Keyring::load(data_dir)?.map(|it| it.to_text()))
 }
 
@@ -140,6 +144,7 @@ pub fn answer(
             let keys = secret_keys(data_dir).map_err(failed)?;
             return Ok(Grant { certificate, authorities, authority, keys, members: BTreeMap::new() });
         }
+        Claim::Tokenless(_) => return Err("a join token is required".to_owned()),
         Claim::Invited { invitation, joiner } => {
             let found = invitation::find(data_dir, &authority, invitation, *joiner, now);
             let found = found.map_err(failed)?.map_err(|it| it.to_string())?;

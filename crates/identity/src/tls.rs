@@ -38,7 +38,15 @@ pub struct Guest {
 impl Guest {
     /// One who was told the authority's [`fingerprint`](crate::Authority::fingerprint).
     pub fn new(fingerprint: &str) -> Result<Self, Error> {
-        let trust = Trust::Fingerprint(fingerprint.to_owned());
+        Self::trusting(Trust::Fingerprint(fingerprint.to_owned()))
+    }
+
+    /// A guest that accepts a server of any CA. Its connections are encrypted, but the server is not authenticated.
+    pub fn unverified() -> Result<Self, Error> {
+        Self::trusting(Trust::FirstUse)
+    }
+
+    fn trusting(trust: Trust) -> Result<Self, Error> {
         let mut config = client_of(trust)?.with_no_client_auth();
         harden(&mut config);
         Ok(Self { config: Arc::new(config) })
@@ -127,6 +135,8 @@ enum Trust {
     Authorities(RootCertStore, String),
     /// The authority with this fingerprint, which a member shows beside its certificate.
     Fingerprint(String),
+    /// Whichever CA the server presents.
+    FirstUse,
 }
 
 impl ServerCertVerifier for Members {
@@ -145,6 +155,10 @@ impl ServerCertVerifier for Members {
                 if let Some(authority) = intermediates.iter().find(|it| fingerprint(it) == *known) {
                     shown.add(authority.clone().into_owned())?;
                 }
+                (&shown, None)
+            }
+            Trust::FirstUse => {
+                shown.add_parsable_certificates(intermediates.iter().cloned());
                 (&shown, None)
             }
         };

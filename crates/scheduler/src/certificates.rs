@@ -1,11 +1,19 @@
 //! Certificates for those who are invited, and for those whose own is getting old.
 
+mod tokenless;
+
+pub use tokenless::Enrollment;
+
 use crate::control::Control;
 use api::link::Link;
+use identity::enrollment::{self, Applicant, Response};
 use identity::registry::{self, Application, Claim};
-use identity::{Identity, Stream};
+use identity::{Identity, Invited, Role, Stream, Subject};
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
+use tokenless::Rules;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -19,26 +27,37 @@ const ANSWERED_AT_ONCE: usize = 2;
 /// Who wants a certificate takes the answer in this time.
 const TAKEN_WITHIN: Duration = Duration::from_secs(10);
 
+/// How long an applicant without a join token waits for the cluster to confirm that it has a leader.
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// Answers those who want a certificate. A clone is the same one.
 #[derive(Clone)]
 pub struct Certifier {
     member: Identity,
     control: Control,
+    rules: Arc<Rules>,
     waiting: Arc<Semaphore>,
     turns: Arc<Semaphore>,
     last_refused: Arc<Mutex<String>>,
 }
 
 impl Certifier {
-    /// A member's.
-    pub fn new(member: Identity, control: Control) -> Self {
+    /// Creates a server's certifier. `listed` has the IDs of the other servers in its static list.
+    pub fn new(member: Identity, control: Control, enrollment: Enrollment, listed: BTreeSet<u64>) -> Self {
+        let rules = Arc::new(Rules { enrollment, cluster: member.subject().cluster.clone(), listed });
         let [waiting, turns] = [WAITING_MAX, ANSWERED_AT_ONCE].map(|it| Arc::new(Semaphore::new(it)));
-        Self { member, control, waiting, turns, last_refused: Arc::default() }
+        Self { member, control, rules, waiting, turns, last_refused: Arc::default() }
     }
 
     /// Answers somebody who says this.
     pub async fn answer(&self, application: Application, stream: Stream) {
         let Ok(_place) = self.waiting.try_acquire() else { return };
+        if let Claim::Tokenless(applicant) = &application.claim {
+            let Ok(from) = stream.peer_addr() else { return };
+            let response = self.enroll(applicant, &application.request, from).await;
+            let _ = timeout(TAKEN_WITHIN, Link::new(stream).send(&response)).await;
+            return;
+        }
         let (from, shown) = (stream.peer_addr().ok(), stream.subject());
         let known = self.member.believes();
         if matches!(application.claim, Claim::Keys) && stream.believes().iter().any(|it| !known.contains(it)) {
@@ -63,14 +82,60 @@ impl Certifier {
                 let subject = grant.subject().map(|it| it.role.to_string());
                 tracing::info!(?from, subject, "gave a certificate");
             }
-            Err(reason) => {
-                let mut last = self.last_refused.lock().unwrap_or_else(PoisonError::into_inner);
-                if last.as_str() != reason {
-                    tracing::warn!(?from, reason, "gave no certificate");
-                    last.clone_from(reason);
-                }
-            }
+            Err(reason) => self.log_denial(from, reason),
         }
         let _ = timeout(TAKEN_WITHIN, Link::new(stream).send(&answer)).await;
+    }
+
+    /// Decides on an applicant that has no join token.
+    async fn enroll(&self, applicant: &Applicant, request: &str, from: SocketAddr) -> Response {
+        let deny = |reason: String| {
+            self.log_denial(Some(from), &reason);
+            Response::Denied(reason)
+        };
+        if let Err(reason) = self.rules.check_source(from.ip()) {
+            return deny(reason);
+        }
+        let state = if self.rules.needs_quorum(applicant) {
+            let Ok(Ok(state)) = timeout(QUORUM_TIMEOUT, self.control.replica().read()).await else {
+                return Response::Retry("the cluster has no leader".to_owned());
+            };
+            state
+        } else {
+            self.control.local()
+        };
+        if let Err(reason) = self.rules.check(applicant, &state) {
+            return deny(reason);
+        }
+        let (role, since) = match *applicant {
+            Applicant::Server { id, .. } => (Ok(Role::Member(id)), Ok(0)),
+            // The new certificate must be newer than the revocation.
+            Applicant::Agent(Some(node)) if state.is_revoked(node, 0) => {
+                (Ok(Role::Agent(node)), self.control.admit(Invited::Agent(Some(node))).await)
+            }
+            Applicant::Agent(node) => (node.map_or_else(identity::random_number, Ok).map(Role::Agent), Ok(0)),
+        };
+        let issue = async {
+            let role = role.map_err(|it| it.to_string())?;
+            let subject = Subject { cluster: self.rules.cluster.clone(), role, since: since? };
+            let data_dir = self.member.data_dir().ok_or("this server has no data directory")?.to_owned();
+            let request = request.to_owned();
+            let _turn = self.turns.acquire().await.map_err(|it| it.to_string())?;
+            let issue = move || enrollment::issue(&data_dir, &subject, &request, SystemTime::now());
+            let issued = tokio::task::spawn_blocking(issue).await.map_err(|it| it.to_string())?;
+            let grant = issued.map_err(|it| it.to_string())?;
+            tracing::info!(%from, subject = %role, "issued a certificate without a join token");
+            Ok::<_, String>(grant)
+        };
+        issue.await.map_or_else(Response::Retry, Response::Granted)
+    }
+
+    /// Logs a denial unless the previous one had the same reason.
+    fn log_denial(&self, from: Option<SocketAddr>, reason: &str) {
+        let mut last = self.last_refused.lock().unwrap_or_else(PoisonError::into_inner);
+        if last.as_str() != reason {
+            tracing::warn!(?from, reason, "gave no certificate");
+            reason.clone_into(&mut last);
+        }
     }
 }

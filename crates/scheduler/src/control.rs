@@ -110,8 +110,9 @@ impl Control {
     }
 
     /// Serves as the leader's office whenever this member leads; until the replica stops. A leader that was deposed
-    /// without its knowledge steps down after at most `step_down`.
-    pub async fn run(self, settings: Settings, tick: Duration, step_down: Duration) {
+    /// without its knowledge steps down after at most `step_down`. Until `upgrade_deadline`, nodes that were registered by a
+    /// release without certificates are not marked lost before their agents have connected.
+    pub async fn run(self, settings: Settings, tick: Duration, step_down: Duration, upgrade_deadline: Option<Instant>) {
         let mut seen = self.inner.replica.watch();
         loop {
             let status = seen.borrow_and_update().status;
@@ -119,7 +120,11 @@ impl Control {
             if status.leading {
                 tracing::info!("this member leads");
                 self.hub().sessions(|it| it.take_office(self.hub().clock()));
-                if self.lead(&settings, tick, step_down).await == Left::Stopped {
+                // Releases with certificates record the servers in the state right after the first election.
+                let is_upgrade = self.local().members().is_empty() && self.local().n_nodes() > 0;
+                let grace =
+                    upgrade_deadline.filter(|_| is_upgrade).map(|it| it.saturating_duration_since(Instant::now()));
+                if self.lead(&settings, tick, step_down.max(grace.unwrap_or_default())).await == Left::Stopped {
                     return self.hub().sessions(sessions::Sessions::close);
                 }
                 self.hold(Vec::new());

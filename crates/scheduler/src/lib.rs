@@ -42,6 +42,7 @@ pub mod start;
 pub mod state_machine;
 mod vault;
 
+pub use certificates::Enrollment;
 pub use cluster::{MEMBERS_MAX, Member, PortRange, Settings};
 pub use control::Control;
 pub use start::{Config, start};

@@ -1,6 +1,6 @@
 //! Starts one member: its log, its replica, its peers, its office and its port.
 
-use crate::certificates::Certifier;
+use crate::certificates::{Certifier, Enrollment};
 use crate::control::{Control, random_cluster};
 use crate::keys::{self, Keeper};
 use crate::leader::Beginning;
@@ -13,7 +13,7 @@ use prometheus::Registry;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
@@ -26,6 +26,10 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(1);
 
 /// So much of what a member passes on waits to be read.
 const HTTP_BYTES: usize = 64 << 10;
+
+/// Agents of a release without certificates cannot connect until they are upgraded. Their nodes are not marked lost for
+/// this long after the server's first start with a certificate.
+const AGENT_UPGRADE_GRACE: Duration = Duration::from_mins(10);
 
 /// How one member runs, checked.
 #[derive(Clone, Debug)]
@@ -48,6 +52,8 @@ pub struct Config {
     pub settings: Settings,
     /// Nothing is to be written that the version before cannot read, also once all members have this one.
     pub holds_formats: bool,
+    /// When servers and agents may enroll without a join token.
+    pub enrollment: Enrollment,
 }
 
 /// Starts a member.
@@ -66,7 +72,19 @@ pub fn start(
     shutdown: CancellationToken,
     fatal: impl FnOnce(replica::Error) + Send + 'static,
 ) -> Result<Control, replica::Error> {
-    let Config { cluster, id, mut members, joined, data_dir, tick, snapshot_entries, settings, holds_formats } = config;
+    let Config {
+        cluster,
+        id,
+        mut members,
+        joined,
+        data_dir,
+        tick,
+        snapshot_entries,
+        settings,
+        holds_formats,
+        enrollment,
+    } = config;
+    let others = members.keys().copied().filter(|it| *it != id).collect();
     let disk = log::Dir::open(&data_dir)?;
     let data_dir = std::path::absolute(disk.path()).unwrap_or(data_dir);
     let listed = if joined.is_none() { members.keys().copied().collect() } else { Vec::new() };
@@ -106,7 +124,8 @@ pub fn start(
 
     let control =
         Control::new(handle, (beginning, data_dir), members, settings.node_loss_after_ms, identity.clone(), registry);
-    tokio::spawn(control.clone().run(settings, tick, step_down));
+    let upgrade_deadline = enrollment.is_first_start.then(|| Instant::now() + AGENT_UPGRADE_GRACE);
+    tokio::spawn(control.clone().run(settings, tick, step_down, upgrade_deadline));
     let vault = Arc::clone(control.hub().vault());
     let keeper = Keeper { own: identity.clone(), vault, metrics: keys::Metrics::new(registry) };
     let all = control.clone();
@@ -114,7 +133,7 @@ pub fn start(
     tokio::spawn(shutdown.clone().run_until_cancelled_owned(keeper.keep(members)));
     tokio::spawn(accept(
         control.clone(),
-        Certifier::new(identity, control.clone()),
+        Certifier::new(identity, control.clone(), enrollment, others),
         Listener::new(peers_config, inbox, look(&control)),
         (listener, api),
         shutdown,
@@ -140,6 +159,18 @@ fn look(control: &Control) -> peers::Look {
         let seen = seen.borrow();
         (Arc::clone(&seen.view), seen.group.clone())
     })
+}
+
+/// Records a peer's address and disk in the state, so that a server that has lost its disk is recognized.
+async fn record_peer(control: &Control, id: u64, member: Member) {
+    if control.local().members().is_empty() {
+        // The initial servers connect before the first leader has listed them, and may not connect again for months.
+        let _ = control.replica().watch().wait_for(|it| !it.view.members().is_empty()).await;
+        if control.local().members().get(&id).is_none_or(|it| it.disk != 0) {
+            return;
+        }
+    }
+    control.enroll(id, member).await;
 }
 
 /// Takes connections of members and agents until `shutdown`; then stops the member.
@@ -191,7 +222,7 @@ async fn accept(
                     }
                     Ok(Accepted::Certify { application, stream }) => certifier.answer(application, stream).await,
                     Ok(Accepted::Peer(id, member)) | Err(Refusal::New { from: id, member }) => {
-                        control.enroll(id, member).await;
+                        record_peer(&control, id, member).await;
                     }
                     Err(_) => {}
                 }

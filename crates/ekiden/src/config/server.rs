@@ -79,6 +79,9 @@ pub(crate) struct ServerArgs {
     /// Let whoever reaches the API change the cluster, also where that is more than this machine [default: false]
     #[arg(long, env = "EKIDEN_INSECURE", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
     pub(crate) insecure: Option<bool>,
+    /// Trust the network: enroll servers and agents without a join token, and imply --insecure [default: false]
+    #[arg(long, env = "EKIDEN_INSECURE_NETWORK", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
+    pub(crate) insecure_network: Option<bool>,
     /// What the API shows its clients
     #[command(flatten)]
     pub(crate) tls: TlsArgs,
@@ -195,6 +198,7 @@ impl ServerArgs {
             event_callbacks: self.event_callbacks.or(file.event_callbacks),
             hosts: self.hosts.or(file.hosts),
             insecure: self.insecure.or(file.insecure),
+            insecure_network: self.insecure_network.or(file.insecure_network),
             tls: self.tls.or(file.tls),
             grafana: self.grafana.or(file.grafana),
             login: self.login.or(file.login),
@@ -242,7 +246,9 @@ impl ServerArgs {
         }
         let event_callbacks = callbacks(self.event_callbacks.unwrap_or_default(), wrong);
         let hosts = hosts(self.hosts.unwrap_or_default(), wrong);
-        let (grafana, insecure) = (self.grafana.map(|it| it.check(wrong)), self.insecure.unwrap_or(false));
+        let grafana = self.grafana.map(|it| it.check(wrong));
+        let insecure_network = self.insecure_network.unwrap_or(false);
+        let insecure = insecure_network || self.insecure.unwrap_or(false);
         let login = self.login.map(|it| it.check(wrong));
         let backup = self.backup.map(|it| it.check(wrong));
         let consul = self.consul.unwrap_or_default().check().unwrap_or_else(|error| {
@@ -267,6 +273,7 @@ impl ServerArgs {
             snapshot_entries,
             settings,
             holds_formats,
+            enrollment: scheduler::Enrollment { insecure_network, is_first_start: false },
         };
         let config = ServerConfig {
             listen,
@@ -446,6 +453,7 @@ mod tests {
             event_callbacks: Some(_),
             hosts: Some(_),
             insecure: Some(_),
+            insecure_network: Some(_),
             grafana: Some(GrafanaArgs { token_file: Some(_), ca_file: Some(_), .. }),
             login: Some(login),
             backup:
@@ -608,6 +616,15 @@ error: the configuration has 14 problems
         ] {
             assert!(check("10.0.0.1:80", false, tls).unwrap_err().contains(&format!("{key}: ")), "{key}");
         }
+    }
+
+    #[test]
+    fn insecure_network_implies_an_open_plain_http_api() {
+        let file = "data_dir = '/x'\nlisten = '192.0.2.1:80'\ninsecure = false\ninsecure_network = true";
+        let (config, _) = toml::from_str::<ServerArgs>(file).unwrap().check().unwrap();
+        assert!(config.insecure && config.tls == Tls::Off && config.member.enrollment.insecure_network);
+        let (config, _) = toml::from_str::<ServerArgs>("data_dir = '/x'\ninsecure = true").unwrap().check().unwrap();
+        assert!(!config.member.enrollment.insecure_network, "an open API does not open enrollment");
     }
 
     #[test]

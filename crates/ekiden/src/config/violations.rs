@@ -34,6 +34,8 @@ impl fmt::Display for Violations {
     }
 }
 
+impl std::error::Error for Violations {}
+
 /// Several lines under a heading, as text.
 fn listed(heading: &str, lines: impl IntoIterator<Item = String>) -> String {
     lines.into_iter().fold(format!("{heading}\n"), |text, line| text + "  " + &line + "\n")

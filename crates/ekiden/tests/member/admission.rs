@@ -19,10 +19,10 @@ pub(crate) fn says(args: &[&str]) -> Result<String, (i32, String)> {
 }
 
 /// A daemon; it is killed when this is dropped.
-struct Daemon(Child);
+pub(crate) struct Daemon(Child);
 
 impl Daemon {
-    fn start(args: &[&str], log: &Path) -> Self {
+    pub(crate) fn start(args: &[&str], log: &Path) -> Self {
         let out = File::options().create(true).append(true).open(log).unwrap();
         let command = Command::new(env!("CARGO_BIN_EXE_ekiden")).args(args).stdin(Stdio::null()).stderr(out).spawn();
         Self(command.unwrap())
@@ -36,7 +36,7 @@ impl Drop for Daemon {
     }
 }
 
-fn eventually<T>(what: &str, mut look: impl FnMut() -> Result<T, String>) -> T {
+pub(crate) fn eventually<T>(what: &str, mut look: impl FnMut() -> Result<T, String>) -> T {
     let began = Instant::now();
     loop {
         match look() {
@@ -47,7 +47,7 @@ fn eventually<T>(what: &str, mut look: impl FnMut() -> Result<T, String>) -> T {
     }
 }
 
-fn ask(api: SocketAddr, path: &str) -> Result<String, String> {
+pub(crate) fn ask(api: SocketAddr, path: &str) -> Result<String, String> {
     let mut answer = String::new();
     let mut stream = TcpStream::connect(api).map_err(|it| it.to_string())?;
     stream.write_all(request("GET", path, "", "").as_bytes()).map_err(|it| it.to_string())?;
@@ -75,15 +75,10 @@ fn three_members_and_an_agent_form_a_cluster_by_invitations() {
     let (first, second, agent) = (path("0"), path("1"), path("agent"));
     let start = |n: usize| Daemon::start(&["server", "--config", &configure(n)], &dir.path().join(format!("{n}.log")));
 
-    // Nobody starts without a certificate, and all are told what to type.
-    let (code, said) = says(&["server", "--config", &configure(0)]).unwrap_err();
-    assert!(code == 78 && said.contains(&format!("ekiden server init --data-dir {first} ")), "{code}: {said}");
-    let (code, said) = says(&["agent", "--server", "127.0.0.1:1", "--data-dir", &agent]).unwrap_err();
-    assert!(code == 78 && said.contains("ekiden server invite agent\n"), "{code}: {said}");
     let (code, said) = says(&["server", "invite", "--data-dir", &first, "agent"]).unwrap_err();
     assert!(code == 1 && said.contains("no authority"), "{said}");
 
-    says(&["server", "init", "--data-dir", &first]).unwrap();
+    says(&["server", "init", "--config", &configure(0)]).unwrap();
     let (_, said) = says(&["server", "init", "--data-dir", &first]).unwrap_err();
     assert!(said.contains("is member 1 of cluster `ekiden` already"), "{said}");
     let line = says(&["server", "invite", "--data-dir", &first, "agent"]).unwrap();

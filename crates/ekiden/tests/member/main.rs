@@ -3,6 +3,7 @@
 mod admission;
 mod browser;
 mod crowd;
+mod enrollment;
 mod shell;
 
 use std::fs::File;

@@ -50,6 +50,7 @@ impl Group {
                 tick: Duration::from_millis(100),
                 snapshot_entries: 10_000,
                 holds_formats: false,
+                enrollment: crate::Enrollment::default(),
                 settings: cluster::Settings::default(),
             };
             let fatal = |error| panic!("{error}");
@@ -93,6 +94,14 @@ impl Drop for Group {
     fn drop(&mut self) {
         self.shutdown.cancel();
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_disks_of_all_initial_servers_are_recorded() {
+    let group = Group::start(3).await;
+    let mut watch = group.controls[&1].inner.replica.watch();
+    let recorded = watch.wait_for(|it| it.view.members().values().filter(|it| it.disk != 0).count() == 3);
+    tokio::time::timeout(PATIENCE, recorded).await.expect("three disks").unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -2,7 +2,7 @@
 //!
 //! | who dials | as a member | as an agent | for clients of the API | for a certificate |
 //! |---|---|---|---|---|
-//! | nobody known | no | no | no | the first one, with an invitation |
+//! | nobody known | no | no | no | the first one, with a join token or from a trusted network |
 //! | an agent | no | as itself | no | also the next one |
 //! | a member | as itself | for an agent that it passes on | for its own | also the next one, and the keys of secrets |
 //! | a member that was removed, or has lost its disk | no | no | no | no |
@@ -73,12 +73,13 @@ pub(super) fn http(shown: Option<&Subject>) -> Result<u64, Refusal> {
     }
 }
 
-/// Whether somebody may ask for a certificate on these grounds. An invitation is looked at later.
+/// Whether somebody may ask for a certificate on these grounds. The certifier checks join tokens, and
+/// whether enrollment without one is allowed.
 pub(super) fn certify(shown: Option<&Subject>, application: &Application) -> Result<(), Refusal> {
     match application.claim {
         Claim::Renewal if shown.is_none() => Err(forbidden(shown, "somebody with one".to_owned())),
         Claim::Keys if !matches!(role(shown), Some(Role::Member(_))) => Err(forbidden(shown, "a member".to_owned())),
-        Claim::Renewal | Claim::Invited { .. } | Claim::Keys => Ok(()),
+        Claim::Renewal | Claim::Invited { .. } | Claim::Keys | Claim::Tokenless(_) => Ok(()),
     }
 }
 

@@ -35,6 +35,7 @@ impl Running {
             tick: Duration::from_millis(100),
             snapshot_entries: 10_000,
             holds_formats: false,
+            enrollment: crate::Enrollment::default(),
             settings: Settings::default(),
         };
         let shutdown = CancellationToken::new();
