@@ -3,18 +3,32 @@
 //! The program before is the one that `EKIDEN_BEFORE` names: `make upgrade FROM=COMMIT` builds it. Without that it is this
 //! one too, and what is shown is that every process can be stopped and started while others answer.
 
+mod without_certificates;
+
 use crate::harness::cluster::Task;
+use crate::harness::process::run;
 use crate::harness::wait::figure;
 use crate::harness::world::World;
 use crate::harness::{Tool, docker, have, http, web};
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpStream};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+
+/// Returns `EKIDEN_BEFORE` if it is a release without certificates, which has no `server init`.
+fn release_without_certificates() -> Option<PathBuf> {
+    let before = PathBuf::from(std::env::var_os("EKIDEN_BEFORE")?);
+    (!run(&before, &["server", "init", "--help"]).status.success()).then_some(before)
+}
 
 #[test]
 fn a_cluster_is_upgraded_and_taken_back_while_every_request_is_answered() {
     if !have(&[Tool::Docker]) {
+        return;
+    }
+    if release_without_certificates().is_some() {
+        eprintln!("skipped: a release without certificates cannot share a cluster with this one");
         return;
     }
     let mut world = World::<3>::before_an_upgrade();
