@@ -10,6 +10,8 @@ mod agent;
 mod ca;
 mod certificate;
 mod cli;
+#[cfg(test)]
+mod compatibility_tests;
 mod config;
 mod dev;
 mod enrollment;

@@ -4,6 +4,7 @@ mod admission;
 mod browser;
 mod crowd;
 mod enrollment;
+mod released;
 mod shell;
 
 use std::fs::File;
