@@ -40,6 +40,7 @@ mod evidence;
 mod exec;
 mod fetch;
 mod hands;
+pub mod inventory;
 mod line;
 mod logs;
 mod members;
@@ -62,7 +63,7 @@ pub use docker::{
     LABEL_POD, LABEL_RESERVATION, LABEL_VERSION, VolumeError,
 };
 pub use fetch::{FetchConfig, Reach};
-pub use state::{Error as StateError, identity_of};
+pub use state::{Error as StateError, identity_of, is_in_use};
 
 use answer::Answerer;
 use clock::Clock;

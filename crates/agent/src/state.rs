@@ -69,6 +69,11 @@ pub fn identity_of(dir: &Path) -> Option<u64> {
     fs::read_to_string(dir.join(ID)).ok().and_then(|it| u64::from_str_radix(it.trim(), 16).ok())
 }
 
+/// Returns whether an agent is running with this data directory.
+pub fn is_in_use(dir: &Path) -> bool {
+    File::open(dir.join(LOCK)).is_ok_and(|it| matches!(it.try_lock_shared(), Err(TryLockError::WouldBlock)))
+}
+
 impl Dir {
     /// Takes the directory for the agent that is certified; makes it if it is missing.
     pub(crate) fn open(path: &Path, certified: u64) -> Result<Self, Error> {

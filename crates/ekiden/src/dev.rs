@@ -2,6 +2,7 @@
 
 use crate::admission;
 use crate::config::{DevArgs, DevConfig, LogConfig, Violations};
+use crate::leftovers::{self, TEMPORARY_PREFIX, shell_word};
 use crate::process::say;
 use crate::server::{self, Server};
 use anyhow::Context;
@@ -26,6 +27,12 @@ const SNAPSHOT_ENTRIES: u64 = 10_000;
 
 /// How often the start looks whether all is ready.
 const READY_LOOK: Duration = Duration::from_millis(20);
+
+const TEMPORARY_WARNING: &str = "\
+warning: state and volumes are temporary: the next start is an empty cluster, and the system may delete the data
+  To keep apps and their volumes, run: ekiden dev --data-dir ~/.ekiden-dev
+
+";
 
 /// Checks what was typed.
 pub(crate) fn prepare(args: DevArgs) -> Result<(DevConfig, LogConfig), Violations> {
@@ -78,11 +85,16 @@ pub(crate) async fn run(
     };
     let agent = agent.check().context("the agent cannot be configured")?;
 
+    let mut welcome = welcome(listen, &data_dir);
+    if config.data_dir.is_none() {
+        welcome += &leftovers::report(&agent.docker_host).await;
+        welcome += TEMPORARY_WARNING;
+    }
+
     let (known_member, known_agent) = identities(&member, &agent.data_dir).context("cannot make certificates")?;
     let server = Server::start(member, known_member, link, &registry)?;
     let agent_shutdown = CancellationToken::new();
     let agent = tokio::spawn(agent::run(agent, known_agent, registry.clone(), agent_shutdown.clone()));
-    let welcome = welcome(listen, &data_dir, config.data_dir.is_none());
     let greeting = tokio::spawn(greet(server.control.clone(), welcome));
     let control = server.control.clone();
     let api = api::Config {
@@ -101,8 +113,10 @@ pub(crate) async fn run(
     if config.data_dir.is_none() && control.local().n_instances() > 0 {
         let label = format!("{}={}", agent::LABEL_CLUSTER, control.local().cluster());
         say(&format!(
-            "\nThe containers run on, and no later start knows them. To remove them:\n  \
-             docker rm -f $(docker ps -aq --filter label={label})\n"
+            "\nThe containers keep running, and their state and volumes are in a temporary directory.\n  \
+             To resume this run: ekiden dev --data-dir {}\n  \
+             To remove the containers: docker rm -f $(docker ps -aq --filter label={label})\n",
+            shell_word(&data_dir.to_string_lossy())
         ));
     }
     let ended = agent.await.context("the agent panicked")?.context("the agent cannot run");
@@ -138,17 +152,16 @@ async fn greet(control: Control, welcome: String) {
 /// A new directory that nobody else can read.
 fn temporary() -> anyhow::Result<PathBuf> {
     let nanos = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |it| it.as_nanos());
-    let dir = std::env::temp_dir().join(format!("ekiden-dev-{}-{nanos:x}", std::process::id()));
+    let dir = std::env::temp_dir().join(format!("{TEMPORARY_PREFIX}{}-{nanos:x}", std::process::id()));
     DirBuilder::new().mode(0o700).create(&dir).with_context(|| format!("cannot make {}", dir.display()))?;
     Ok(dir)
 }
 
-fn welcome(listen: SocketAddr, data_dir: &Path, is_temporary: bool) -> String {
+fn welcome(listen: SocketAddr, data_dir: &Path) -> String {
     let url = format!("http://{listen}");
     let option = if url == "http://127.0.0.1:8080" { String::new() } else { format!(" --url {url}") };
-    let kept = if is_temporary { " (temporary; --data-dir DIR keeps it)" } else { "" };
     format!(
-        "\nEkiden answers at {url}\n  web UI        {url}/\n  data          {}{kept}\n  deploy        ekiden init web --image nginx --port 80 && ekiden{option} deploy --wait\n  \
+        "\nEkiden answers at {url}\n  web UI        {url}/\n  data          {}\n  deploy        ekiden init web --image nginx --port 80 && ekiden{option} deploy --wait\n  \
          look          ekiden{option} app list\n  Marathon API  curl {url}/v2/apps\n  stop          Ctrl-C; containers run on\n\n",
         data_dir.display()
     )

@@ -17,6 +17,7 @@ mod dev;
 mod enrollment;
 mod estate;
 mod files;
+mod leftovers;
 mod logs;
 mod panics;
 mod process;

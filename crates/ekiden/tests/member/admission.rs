@@ -19,7 +19,7 @@ pub(crate) fn says(args: &[&str]) -> Result<String, (i32, String)> {
 }
 
 /// A daemon; it is killed when this is dropped.
-pub(crate) struct Daemon(Child);
+pub(crate) struct Daemon(pub(crate) Child);
 
 impl Daemon {
     pub(crate) fn start(args: &[&str], log: &Path) -> Self {

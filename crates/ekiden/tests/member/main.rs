@@ -3,6 +3,7 @@
 mod admission;
 mod browser;
 mod crowd;
+mod dev;
 mod enrollment;
 mod released;
 mod shell;
