@@ -17,7 +17,7 @@ use scheduler::log::Dir;
 use std::path::Path;
 use tokio::net::TcpListener;
 
-/// Gets this server's first certificate. `rpc` is its cluster RPC port, on which it answers other servers meanwhile.
+/// Gets this server's first certificate. `rpc` is its cluster RPC port, on which it responds to other servers meanwhile.
 pub(crate) async fn server(config: &ServerConfig, rpc: &TcpListener) -> anyhow::Result<Identity> {
     let scheduler::Config { cluster, id, members, data_dir, .. } = &config.member;
     let unusable = || format!("cannot use the data directory {}", data_dir.display());

@@ -21,7 +21,7 @@ pub(super) enum Outcome {
     Elected,
 }
 
-/// Contacts the other servers, and answers them on `rpc`, until one of the two outcomes occurs.
+/// Contacts the other servers, and responds to them on `rpc`, until one of the two outcomes occurs.
 pub(super) async fn enroll(config: &ServerConfig, disk: u64, rpc: &TcpListener) -> anyhow::Result<Outcome> {
     let (ballot, done) = (Cell::new(Ballot::new(config.member.id)), CancellationToken::new());
     let election = async {

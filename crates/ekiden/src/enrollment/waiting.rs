@@ -1,4 +1,4 @@
-//! What a server answers on its two ports while it waits for a certificate.
+//! How a server responds on its two ports while it waits for a certificate.
 
 use crate::config::{ServerConfig, Tls};
 use anyhow::Context;
@@ -27,7 +27,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 const UNAVAILABLE: &str = r#"{"message":"this server is waiting for a majority of the servers to start"}"#;
 
-/// Tells applicants that there is no CA yet, and votes. The TLS certificate is a temporary one that is never stored.
+/// Reports that there is no CA yet, and votes. The TLS certificate is a temporary one that is never stored.
 pub(super) async fn serve_rpc(
     config: &scheduler::Config,
     listener: &TcpListener,
@@ -70,7 +70,7 @@ async fn respond(config: &scheduler::Config, tls: &Identity, stream: TcpStream, 
     link.send(&response).await.ok()
 }
 
-/// Answers `/ping`, and everything else with 503, until `done`. An API that uses TLS stays closed.
+/// Serves `/ping`, and returns 503 for everything else, until `done`. An API that uses TLS stays closed.
 pub(super) async fn serve_api(config: &ServerConfig, done: CancellationToken) -> anyhow::Result<()> {
     if config.tls != Tls::Off {
         return Ok(());
