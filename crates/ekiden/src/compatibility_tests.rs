@@ -21,11 +21,11 @@ fn released(file: &str) -> BTreeSet<String> {
 
 /// Returns what the CLI lacks of a line such as `app list --label --quiet`. Hidden aliases count.
 fn missing(cli: &clap::Command, line: &str) -> Vec<String> {
-    let (flags, path): (Vec<_>, Vec<_>) = line.split_whitespace().partition(|it| it.starts_with("--"));
+    let (flags, path): (Vec<&str>, Vec<&str>) = line.split_whitespace().partition(|it| it.starts_with("--"));
     let name = path.join(" ");
     let Some(command) = path.iter().try_fold(cli, |it, word| it.find_subcommand(word)) else { return vec![name] };
     let names = command.get_arguments().flat_map(|it| it.get_all_aliases().into_iter().flatten().chain(it.get_long()));
-    let accepted: BTreeSet<_> = names.collect();
+    let accepted: BTreeSet<&str> = names.collect();
     flags.iter().filter(|it| !accepted.contains(&it[2..])).map(|flag| format!("{name} {flag}")).collect()
 }
 

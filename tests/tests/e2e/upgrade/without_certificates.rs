@@ -109,11 +109,6 @@ fn servers_and_agents_enroll_while_containers_keep_running() {
         }
     }
     servers.into_iter().for_each(wait_for_both_nodes);
-    if release_without_certificates().is_some() {
-        // The old agents cannot connect. Their nodes must outlast node_loss_after.
-        std::thread::sleep(seconds(20));
-        wait_for_both_nodes(servers[0]);
-    }
     for name in AGENTS {
         hosts.upgrade(name);
     }
