@@ -13,7 +13,7 @@ use cluster::{
     StopReason, Stranger, Stream, Sum, Terms, Timestamp, TokenTerms, Unreachable, UpgradeStrategy, Volume, VolumeMode,
     WantedHostPort,
 };
-use cluster::{Grants, PerfReport, Quota, Release, RunPolicy};
+use cluster::{Grants, ImportSource, PerfReport, Quota, Release, RunPolicy, VolumeChange};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -384,9 +384,26 @@ fn commands() -> Vec<(&'static str, Command)> {
         ("put_apps_addresses", with_addresses()),
         ("find_strangers_footprint", with_footprint()),
         ("put_environment_rest", rest()),
+        ("execute_expire_volume", Command::Execute { steps: vec![Step::ExpireVolume { volume: instance(1) }] }),
         ("execute_end_environment", Command::Execute { steps: vec![Step::EndEnvironment { path: path() }] }),
     ];
-    all.into_iter().map(|it| (name(&it), it)).chain(later).collect()
+    all.into_iter().map(|it| (name(&it), it)).chain(later).chain(volume_changes()).collect()
+}
+
+/// Each change to volumes, and the setting for their retention.
+fn volume_changes() -> [(&'static str, Command); 5] {
+    let app = || AppId::parse("/pay/db").unwrap();
+    let change = |change| Command::ChangeVolumes { change };
+    let source = Some(ImportSource { requested: "/nightly".parse().unwrap(), taken: Timestamp(5) });
+    let restore = VolumeChange::Restore { volumes: vec![instance(1)], app: app(), replace: vec![instance(2)] };
+    let settings = Settings { volume_retention_ms: 1, ..Settings::default() };
+    [
+        ("change_volumes", change(VolumeChange::Remove { volume: instance(1) })),
+        ("change_volumes_restore", change(restore)),
+        ("change_volumes_import", change(VolumeChange::Import { app: app(), source })),
+        ("change_volumes_cancel_import", change(VolumeChange::CancelImport { app: app() })),
+        ("configure_volume_retention", Command::Configure { settings }),
+    ]
 }
 
 /// An app and a pod that have secrets in every way.

@@ -48,5 +48,6 @@ mod silent;
 mod upgrade;
 mod users;
 mod verbs;
+mod volumes;
 mod watching;
 mod whole_way;
