@@ -118,10 +118,10 @@ pub(crate) async fn finish(session: &mut Session<'_>, accepted: Vec<Accepted>, w
 /// repeated after its deployment failed.
 async fn check_unchanged(session: &mut Session<'_>, id: &str, wait: &Wait) -> Result<()> {
     let Ok((app, _)) = status::summary(session, id).await else { return Ok(()) };
-    let is_failing = matches!(app.how.status.as_str(), "crash-looping" | "delayed");
+    let is_failing = matches!(app.how.status.as_str(), "crash-looping" | "delayed") || status::is_blocked(&app);
     let problem = match status::outdated(&app) {
         Some(outdated) => format!("{id} already has this definition, but has {outdated}"),
-        None if is_failing => format!("{id} already has this definition, but is {}", status::said(&app.how)),
+        None if is_failing => format!("{id} already has this definition, but its status is {}", status::said(&app.how)),
         None => return Ok(()),
     };
     if wait.is_wanted {

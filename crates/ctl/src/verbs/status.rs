@@ -52,8 +52,8 @@ struct Trouble<'a> {
 impl<'a> Trouble<'a> {
     fn of_app(it: &'a AppSummary) -> Option<Self> {
         let AppStatus { status, since, restarts, .. } = &it.how;
-        let is_fine = matches!(status.as_str(), "running" | "deploying" | "idle" | "suspended");
-        let outdated = outdated(it);
+        let is_fine = matches!(status.as_str(), "running" | "deploying" | "idle" | "suspended") && !is_blocked(it);
+        let outdated = outdated(it).filter(|_| !is_blocked(it));
         let said = outdated.as_ref().map_or_else(|| said(&it.how), |old| format!("{}; {old}", said(&it.how)));
         (!is_fine || outdated.is_some()).then(|| Self {
             what: &it.id,
@@ -192,9 +192,20 @@ pub(super) fn outdated(app: &AppSummary) -> Option<String> {
     (n > 0 && app.deployment.is_none()).then(|| format!("{} on an old version", text::count(n, "instance")))
 }
 
+/// Whether the desired version cannot start because a job, such as its release command, has not succeeded. The status's
+/// reason names the job.
+pub(super) fn is_blocked(app: &AppSummary) -> bool {
+    match app.how.status.as_str() {
+        "running" | "idle" => app.how.reason.is_some(),
+        "failed" => app.job.is_none(),
+        _ => false,
+    }
+}
+
 /// An app's status in a list, with a mention of instances that were left on an old version.
 pub(super) fn list_cell(app: &AppSummary) -> Cell {
     match outdated(app) {
+        _ if is_blocked(app) => Cell::toned(said(&app.how), Tone::Bad),
         Some(_) => Cell::toned(format!("{} (old version)", said(&app.how)), Tone::Bad),
         None => cell(&app.how),
     }

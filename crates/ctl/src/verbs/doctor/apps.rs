@@ -21,6 +21,7 @@ pub(super) struct Problem {
 pub(super) fn problem(app: &AppSummary, now_ms: u64) -> Option<Problem> {
     let (id, instances) = (&app.id, &app.instances);
     let (is_severe, what) = match app.how.status.as_str() {
+        word if status::is_blocked(app) => (word == "failed", format!("{id} is blocked ({})", status::said(&app.how))),
         "failed" => (false, format!("the last run of {id} {}", status::said(&app.how))),
         "crash-looping" | "lost" | "delayed" | "waiting" | "degraded" => {
             let is_down = instances.healthy == 0 && app.job.is_none() && app.how.status != "waiting";
@@ -47,7 +48,7 @@ fn frequent_restarts(app: &AppSummary, now_ms: u64) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use api::v3::{AppInstances, AppStatus, ShortFailure};
+    use api::v3::{AppInstances, AppStatus, Job, ShortFailure};
 
     /// 2026-11-21T05:24:52.000Z.
     const NOW_MS: u64 = 1_795_238_692_000;
@@ -71,7 +72,7 @@ mod tests {
             ("degraded", 0, Some(true)),
             ("degraded", 1, Some(false)),
             ("waiting", 0, Some(false)),
-            ("failed", 0, Some(false)),
+            ("failed", 0, Some(true)),
             ("running", 2, None),
             ("deploying", 0, None),
             ("suspended", 0, None),
@@ -79,6 +80,14 @@ mod tests {
         ] {
             assert_eq!(severity(&app(status, healthy)), expect, "{status} with {healthy} healthy");
         }
+    }
+
+    #[test]
+    fn a_failed_job_and_an_app_that_it_blocks_are_warnings() {
+        let job = AppSummary { job: Some(Job::default()), ..app("failed", 0) };
+        let mut blocked = app("running", 2);
+        blocked.how.reason = Some("previous version; job /db-release has not succeeded".to_owned());
+        assert_eq!((severity(&job), severity(&blocked)), (Some(false), Some(false)));
     }
 
     #[test]
