@@ -2,6 +2,7 @@
 import { render } from "preact";
 import { follow } from "./api/live.ts";
 import { keep } from "./api/store.ts";
+import { guardDrafts } from "./lib/drafts.ts";
 import { tick } from "./lib/format.ts";
 import { start } from "./shell/router.ts";
 import { meet } from "./shell/login.tsx";
@@ -11,6 +12,7 @@ import "./ui.css";
 
 start();
 tick();
+guardDrafts();
 keep();
 follow();
 void meet();

@@ -91,10 +91,11 @@ export async function eventually(what, look) {
 }
 
 // Who started this kills and starts the server when it is asked to, and says when that is done.
-const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+let lines;
 
 /** Has the server ended or started. */
 export async function server(what) {
+  lines ??= createInterface({ input: process.stdin })[Symbol.asyncIterator]();
   process.stdout.write(`!${what}\n`);
   const { value } = await lines.next();
   assert.equal(value, "done", `the server could not be told to ${what}`);

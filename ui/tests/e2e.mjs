@@ -143,9 +143,6 @@ await promise("a service is created, scaled, edited, broken, understood, rolled 
   await page.getByRole("button", { name: /^Roll back to/ }).first().click();
   await page.locator("dialog .diff", { hasText: "container.docker.image" }).waitFor();
   await page.locator("dialog").getByRole("button", { name: "Roll back" }).click();
-  const taken = page.locator("dialog").getByRole("button", { name: "Take over and roll back" });
-  await Promise.race([taken.waitFor(), page.locator("dialog").waitFor({ state: "detached" })]);
-  if (await taken.isVisible()) await taken.click();
   await status(page, "Running");
   await lead(page, "3 of 3 instances healthy.");
 
@@ -229,12 +226,7 @@ await promise("the same is done with the keyboard alone", async () => {
   await page.locator("dialog .diff").waitFor();
   await tabTo(page.locator("dialog").getByRole("button", { name: "Roll back" }));
   await keys.press("Enter");
-  const taken = page.locator("dialog").getByRole("button", { name: "Take over and roll back" });
-  await Promise.race([taken.waitFor(), page.locator("dialog").waitFor({ state: "detached" })]);
-  if (await taken.isVisible()) {
-    await tabTo(taken);
-    await keys.press("Enter");
-  }
+  await page.locator("dialog").waitFor({ state: "detached" });
   await lead(page, "2 of 2 instances running.");
   await tabTo(page.getByRole("note").getByRole("button", { name: "Unpin" }));
   await keys.press("Enter");

@@ -2,8 +2,12 @@
 export { Parser } from "../src/api/sse.ts";
 export { cli, word } from "../src/lib/cli.ts";
 export { services } from "../src/lib/consul.ts";
-export { definition, differences } from "../src/lib/diff.ts";
+export { definition, differences, merge } from "../src/lib/diff.ts";
 export { convert } from "../src/lib/docker.ts";
+export { parsePairs, printPairs } from "../src/lib/dotenv.ts";
+export { applyForm } from "../src/lib/form.ts";
+export { displayStatus, failedApps, isRollback } from "../src/lib/history.ts";
+export { splitArguments } from "../src/lib/shell.ts";
 export { passes, toggleStatus } from "../src/lib/filter.ts";
 export { longest, parts } from "../src/lib/flow.ts";
 export { sentence, short, span } from "../src/lib/format.ts";

@@ -239,3 +239,121 @@ test("a change is drawn between its limits, and what is beyond ends at the edge"
   assert.deepEqual([places[0], places.at(-1)], [0, 1]);
   assert.ok(places[1] > 0.1 && places[4] < 0.9, "none of them is at the edge");
 });
+
+/** Returns a generator of short strings made of characters that parsers treat specially. The seed is fixed. */
+function awkwardStrings() {
+  const parts = ["a", "B", "1", " ", "\t", "\n", "\r", '"', "'", "\\", "#", "=", "$", "[", "]", "n", "export ", "é", "\u00a0", "\ufeff", "😀"];
+  let state = 1;
+  const next = (n) => (state = (state * 48_271) % 2_147_483_647) % n;
+  return () => Array.from({ length: next(7) }, () => parts[next(parts.length)]).join("");
+}
+
+test("any names and values survive being printed and parsed as .env text", () => {
+  const random = awkwardStrings();
+  for (let n = 0; n < 5000; n++) {
+    const pairs = [...new Map([[random(), random()], [random(), random()], [random(), random()]])];
+    const text = it.printPairs(pairs);
+    assert.ok(!text.includes("\r"), "a text area would change a carriage return");
+    assert.deepEqual(it.parsePairs(text), { pairs, warnings: [] }, JSON.stringify(text));
+  }
+});
+
+test(".env text is parsed, and ambiguous text is rejected with its line", () => {
+  const text = '\ufeff# comment\r\n\nexport A=1\r\nB="a \\"b\\"\\n\\d" # note\nC=\'x\\n\ny\'\n  D = two words \nE=a#b=c\nF=\nG=$HOME\nexport=1\nH=x # y';
+  const { pairs, warnings } = it.parsePairs(text);
+  assert.deepEqual(Object.fromEntries(pairs), { A: "1", B: 'a "b"\n\\d', C: "x\\n\ny", D: "two words", E: "a#b=c", F: "", G: "$HOME", export: "1", H: "x" });
+  assert.match(warnings.join("|"), /^Line 12: [^|]* H [^|]*$/);
+  for (const [bad, error] of [
+    ["A=1\nsecond line", /Line 2: expected NAME=value/], ["A: 1", /Line 1: expected/], ["=1", /Line 1: expected/], ["two words=1", /Line 1: expected/],
+    ['A="1\n2"\nB="open', /Line 3: .* not closed/], ["A='it's'", /after the closing quote/], ["A=1\nA=2", /Line 2: A is set twice/],
+  ]) assert.throws(() => it.parsePairs(bad), error);
+});
+
+test("any arguments survive being quoted and split", () => {
+  const random = awkwardStrings();
+  for (let n = 0; n < 5000; n++) {
+    const args = [random(), random(), random()];
+    assert.deepEqual(it.splitArguments(args.map(it.word).join(" ")), args);
+  }
+  assert.deepEqual(it.splitArguments('a\\ b "c\\d\\"" \\\n \'e\\\nf\' ""'), ["a b", 'c\\d"', "e\\\nf", ""]);
+  for (const bad of ['a "b', "it's", "a\\", "docker run -m lots web", "docker run --cpus 0,5 web"]) assert.throws(() => it.convert(bad), /not closed|backslash|expected a/, bad);
+});
+
+const STORED = {
+  id: "/a", instances: 2, cpus: 0.02, mem: 64, args: ["sleep", "a b"], backoffFactor: 1.5,
+  env: { MULTI: "1\r\n2", KEY: { secret: "key" } }, secrets: { key: { source: "/key" } },
+  labels: { "a.b": " x", EKIDEN_RELEASE_COMMAND: "migrate\nseed" },
+  networks: [{ mode: "container/bridge" }],
+  container: {
+    type: "DOCKER", docker: { image: "web:1", forcePullImage: true },
+    portMappings: [{ containerPort: 53, name: "tcp", protocol: "tcp", servicePort: 10_001 }, { containerPort: 53, name: "udp", protocol: "udp", hostPort: 53 }],
+  },
+  healthChecks: [{ protocol: "MESOS_HTTP", path: "/up", portIndex: 0 }, { protocol: "TCP", port: 53 }],
+};
+
+/** The differences that typing into the form makes, by path. */
+const edited = (typed, stored = STORED) => Object.fromEntries(it.differences(stored, it.applyForm(stored, typed).definition).map((d) => [d.path, d.after]));
+
+test("a form field changes only its own part of the definition", () => {
+  const { texts } = it.applyForm(STORED, {});
+  assert.equal(it.applyForm(STORED, texts).definition, STORED);
+  for (const [typed, expected] of [
+    [{ cpus: "0.020", mem: "64." }, {}],
+    [{ cpus: ".5" }, { cpus: 0.5 }],
+    [{ image: "web:2" }, { "container.docker.image": "web:2" }],
+    [{ env: `${texts.env}\nconstructor=1\n__proto__=2` }, { "env.constructor": "1", "env.__proto__": "2" }],
+    [{ env: "" }, { "env.MULTI": undefined }],
+    [{ labels: "" }, { "labels.a.b": undefined }],
+    [{ command: `${texts.command} ''` }, { args: ["sleep", "a b", ""] }],
+    [{ command: '["x", "y z"]' }, { args: ["x", "y z"] }],
+    [{ commandMode: "shell" }, { cmd: "sleep 'a b'", args: undefined }],
+    [{ ports: "54 tcp, 53 udp" }, { "container.portMappings[0].containerPort": 54 }],
+    [{ checkPath: "/ok" }, { "healthChecks[0].path": "/ok" }],
+    [{ check: "TCP", checkPath: "/ok" }, { "healthChecks[0].protocol": "MESOS_TCP", "healthChecks[0].path": undefined }],
+  ]) assert.deepEqual(edited(typed), expected, JSON.stringify(typed));
+  const swapped = it.applyForm(STORED, { ports: "53 udp, 53 tcp" }).definition;
+  assert.deepEqual(swapped.container.portMappings, STORED.container.portMappings.toReversed());
+  assert.deepEqual(swapped.healthChecks.map((check) => check.portIndex), [1, undefined]);
+  assert.deepEqual(it.applyForm(STORED, { network: "host" }).definition.portDefinitions, [{ port: 10_001, name: "tcp", protocol: "tcp" }, { port: 0, name: "udp", protocol: "udp" }]);
+});
+
+test("the form rejects input that it would have to guess at", () => {
+  for (const [field, texts] of Object.entries({
+    cpus: ["", " ", "0,5", "0x10", "1e3", "-1", "Infinity"], mem: ["64MB"], instances: ["1.5", "9007199254740993"], ports: ["80:8080", "80 a b", "70000"],
+    env: ["KEY=plain"], labels: ["EKIDEN_RELEASE_COMMAND=x"], command: ['"open', '["a", 1]'],
+  })) {
+    for (const text of texts) {
+      const form = it.applyForm(STORED, { [field]: text });
+      assert.deepEqual([Object.keys(form.errors), form.texts[field], form.definition], [[field], text, STORED], `${field}: ${text}`);
+    }
+  }
+});
+
+test("the form does not edit a value that it cannot represent", () => {
+  const legacy = { id: "/a", cmd: "a\r\nb", container: { docker: { network: "BRIDGE", portMappings: [{ containerPort: 80 }] } } };
+  const { texts, definition } = it.applyForm(legacy, { command: "x", network: "host", ports: "81" });
+  assert.deepEqual([texts.command, texts.network, texts.ports, definition], [undefined, undefined, undefined, legacy]);
+});
+
+test("concurrent edits are merged field by field, whatever the names contain", () => {
+  const base = { labels: { "a.b[0]": "1", gone: "1" }, cpus: 1, checks: [{ path: "/", port: 1 }] };
+  const mine = { labels: { "a.b[0]": "1", gone: "1", mine: "1" }, cpus: 2, checks: [{ path: "/up", port: 1 }] };
+  const theirs = { labels: { "a.b[0]": "2" }, cpus: 3, checks: [{ path: "/", port: 2 }] };
+  assert.deepEqual(it.merge(base, mine, theirs), { labels: { "a.b[0]": "2", mine: "1" }, cpus: 2, checks: [{ path: "/up", port: 2 }] });
+});
+
+test("a failed deployment blames the apps that its reason names", () => {
+  const changes = ["/a", "/a/job", "/b"].map((app) => ({ app, settled: false }));
+  const blamed = (reason) => it.failedApps({ status: "failed", changes, waiting: [reason] });
+  assert.deepEqual(blamed("run 1 of job /a/job failed: cannot open /b"), ["/a/job"]);
+  assert.deepEqual(blamed("no progress for 60 s; /a: 1 to launch; /a/job, /b wait for those that they depend on"), ["/a"]);
+});
+
+test("a deployment that a rollback superseded is shown as rolled back", () => {
+  const bad = { id: "1", status: "superseded", by: "2", changes: [{ app: "/a", from: "v1", to: "v2" }, { app: "/b", from: "v1", to: "v2" }] };
+  const next = { id: "2", status: "succeeded", changes: [{ app: "/a", from: "v2", to: "v3" }] };
+  assert.equal(it.displayStatus(bad, [bad, next], "/a"), "superseded");
+  const all = [bad, { ...next, isRollback: true }];
+  assert.deepEqual(["/a", "/b", undefined].map((app) => it.displayStatus(bad, all, app)), ["rolled-back", "superseded", "superseded"]);
+  assert.deepEqual([bad, { ...bad, status: "rolled-back" }].map((before) => it.isRollback(next, [before, next])), [false, true]);
+});

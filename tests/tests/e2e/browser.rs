@@ -19,30 +19,46 @@ pub(crate) fn is_set_up() -> bool {
     sources().join("node_modules/playwright-core").exists() || skip("the web UI's packages are not here: run make ui")
 }
 
-#[test]
-fn the_pages_keep_their_promises_in_a_browser() {
+/// Starts a server that includes the web UI, or returns `None` if the test has to be skipped.
+fn start_server() -> Option<Dev> {
     if !have(&[Tool::Docker, Tool::Node, Tool::Chromium]) || !is_set_up() {
-        return;
+        return None;
     }
     docker::image_with_shell();
     // Long enough for what fails on purpose, short enough to see it fail.
-    let mut dev = Dev::start(&["--deployment-deadline", "60s"]);
-    let address = dev.cluster().http;
-    let page = http::get(address, "/ui/").expect("an answer");
+    let dev = Dev::start(&["--deployment-deadline", "60s"]);
+    let page = http::get(dev.cluster().http, "/ui/").expect("an answer");
     if page.to_string().contains("make ui") {
         skip("the web UI was not built into the program: run make ui and build again");
-        return;
+        return None;
     }
-    let mut browser = Command::new("setpriv")
+    Some(dev)
+}
+
+/// The command that runs a browser test script against `dev`.
+fn script(path: &str, dev: &Dev) -> Command {
+    let mut command = Command::new("setpriv");
+    command
         .args(["--pdeathsig", "KILL"])
         .arg(Tool::Node.path())
-        .arg("tests/e2e.mjs")
+        .arg(path)
         .current_dir(sources())
-        .env("EKIDEN_URL", format!("http://{address}"))
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .expect("node starts");
+        .env("EKIDEN_URL", format!("http://{}", dev.cluster().http));
+    command
+}
+
+#[test]
+fn forms_rollbacks_and_volumes_work_in_a_browser() {
+    let Some(dev) = start_server() else { return };
+    let output = script("tests/changes.mjs", &dev).stderr(Stdio::inherit()).output().expect("node starts");
+    assert!(output.status.success(), "{}:\n{}", output.status, String::from_utf8_lossy(&output.stdout));
+}
+
+#[test]
+fn the_pages_keep_their_promises_in_a_browser() {
+    let Some(mut dev) = start_server() else { return };
+    let mut browser =
+        script("tests/e2e.mjs", &dev).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("node starts");
     let mut answers = browser.stdin.take().expect("a pipe");
     let mut said = String::new();
     for line in BufReader::new(browser.stdout.take().expect("a pipe")).lines() {

@@ -22,7 +22,7 @@ const summaries = new Map<string, Signal<AppSummary>>();
 const deploymentsById = new Map<string, Deployment>();
 const nodesByName = new Map<string, Node>();
 /** The apps that somebody looks at closely, as they were read last. */
-const watched = new Map<string, { app: Signal<App | undefined>; runs: Signal<JobRun[]>; n: number }>();
+const watched = new Map<string, { app: Signal<App | undefined>; runs: Signal<JobRun[]>; outdated: Signal<string[]>; n: number }>();
 
 /** The ids of all apps, in order. */
 export const ids = signal<string[]>([]);
@@ -54,6 +54,9 @@ export const app = (id: string): App | undefined => watched.get(id)?.app.value;
 /** The runs of a job whose page is open, those that have ended, as they were read last. */
 export const runs = (id: string): JobRun[] => watched.get(id)?.runs.value ?? [];
 
+/** Whether an instance launched at this version runs an earlier definition. Scaling makes a new version, but outdates nothing. */
+export const isOutdated = (id: string, version: string | undefined): boolean => watched.get(id)?.outdated.value.includes(version ?? "") ?? false;
+
 /** How an app is. */
 export const summary = (id: string): Signal<AppSummary> | undefined => summaries.get(id);
 
@@ -63,7 +66,7 @@ export const locksOver = (id: string): Lock[] =>
 
 /** Has an app read whole, with its instances, as long as somebody looks at it. */
 export function watch(id: string): () => void {
-  const it = watched.get(id) ?? { app: signal<App | undefined>(undefined), runs: signal<JobRun[]>([]), n: 0 };
+  const it = watched.get(id) ?? { app: signal<App | undefined>(undefined), runs: signal<JobRun[]>([]), outdated: signal<string[]>([]), n: 0 };
   watched.set(id, it);
   it.n++;
   touch(id);
@@ -177,10 +180,13 @@ async function readOne(id: string): Promise<void> {
   const it = watched.get(id);
   if (!it) return;
   try {
-    it.app.value = (await ask<AppSingle>("GET", appPath(id))).app;
-    const how = summary(id)?.peek();
-    // Of all runs the stream tells of the newest alone.
-    if (!how || how.job) it.runs.value = (await ask<AppSummary>("GET", summaryPath(id))).job?.runs ?? [];
+    // The stream omits a job's earlier runs and the outdated versions.
+    const [{ app }, how] = await Promise.all([ask<AppSingle>("GET", appPath(id)), ask<AppSummary>("GET", summaryPath(id))]);
+    batch(() => {
+      it.app.value = app;
+      it.runs.value = how.job?.runs ?? [];
+      it.outdated.value = how.outdatedVersions ?? [];
+    });
   } catch (error) {
     if ((error as { status?: number }).status !== 404) throw error;
     it.app.value = undefined;

@@ -22,14 +22,29 @@ export function definition(printed: object): Record<string, Json> {
   return Object.fromEntries(entries.filter(([name]) => !OURS.has(name)));
 }
 
-const isObject = (it: Json | undefined): it is { [name: string]: Json } =>
+export const isObject = (it: Json | undefined): it is { [name: string]: Json } =>
   typeof it === "object" && it !== null && !Array.isArray(it);
+
+/** A field's value. Users may name a variable `constructor` or `toString`. */
+const own = (of: Record<string, Json>, name: string): Json | undefined => (Object.hasOwn(of, name) ? of[name] : undefined);
+
+/** Applies the changes from `base` to `mine` on top of `theirs`. Where both changed the same field, `mine` wins. */
+export function merge(base: Json | undefined, mine: Json | undefined, theirs: Json | undefined): Json | undefined {
+  if (differences(base, mine).length === 0) return theirs;
+  if (Array.isArray(base) && Array.isArray(mine) && Array.isArray(theirs) && base.every(isObject) && base.length === mine.length && base.length === theirs.length) {
+    return mine.map((it, n) => merge(base[n], it, theirs[n])!);
+  }
+  if (!isObject(mine) || !isObject(theirs)) return mine;
+  const names = new Set([...Object.keys(mine), ...Object.keys(theirs)]);
+  const merged = [...names].map((name) => [name, merge(isObject(base) ? own(base, name) : undefined, own(mine, name), own(theirs, name))]);
+  return Object.fromEntries(merged.filter(([, it]) => it !== undefined));
+}
 
 /** The fields that differ, in the order of the second one. */
 export function differences(before: Json | undefined, after: Json | undefined, path = ""): Difference[] {
   if (isObject(before) && isObject(after)) {
-    const names = [...Object.keys(after), ...Object.keys(before).filter((it) => !(it in after))];
-    return names.flatMap((name) => differences(before[name], after[name], path ? `${path}.${name}` : name));
+    const names = [...Object.keys(after), ...Object.keys(before).filter((it) => !Object.hasOwn(after, it))];
+    return names.flatMap((name) => differences(own(before, name), own(after, name), path ? `${path}.${name}` : name));
   }
   if (Array.isArray(before) && Array.isArray(after) && (before.some(isObject) || after.some(isObject))) {
     const n = Math.max(before.length, after.length);
@@ -39,5 +54,5 @@ export function differences(before: Json | undefined, after: Json | undefined, p
   return [{ path, ...(before === undefined ? {} : { before }), ...(after === undefined ? {} : { after }) }];
 }
 
-/** A value on one line. */
-export const brief = (it: Json): string => (typeof it === "string" ? it : JSON.stringify(it));
+/** A value as text. A string is quoted if it is empty, or starts or ends with white space. */
+export const brief = (it: Json): string => (typeof it === "string" && it !== "" && it === it.trim() ? it : JSON.stringify(it));

@@ -1,5 +1,6 @@
 // A `docker run` line as a definition.
 import type { Json } from "./diff.ts";
+import { splitArguments } from "./shell.ts";
 
 /** What it comes to, and what of it has no counterpart. */
 export interface Converted {
@@ -10,29 +11,11 @@ export interface Converted {
 /** Options without a value. */
 const FLAGS = new Set(["-d", "--detach", "-i", "--interactive", "-t", "--tty", "--rm", "--init", "-P", "--publish-all", "--privileged", "--read-only", "--no-healthcheck", "-it", "-ti", "-dit", "-itd", "-dti", "-id", "-td", "-q", "--quiet"]);
 
-/** Takes a line apart as a shell does. */
-export function words(text: string): string[] {
-  const found: string[] = [];
-  const line = text.replace(/\\\r?\n/g, " ");
-  const pattern = /(?:"((?:[^"\\]|\\.)*)"|'([^']*)'|\\(.)|([^\s"'\\]+))(?=(\s|$)?)/gs;
-  let word = "";
-  let open = false;
-  for (const [, double, single, escaped, bare, end] of line.matchAll(pattern)) {
-    word += double?.replace(/\\(.)/gs, "$1") ?? single ?? escaped ?? bare ?? "";
-    open = end === undefined;
-    if (!open) {
-      found.push(word);
-      word = "";
-    }
-  }
-  if (open && word) found.push(word);
-  return found;
-}
-
 /** Reads a line such as `docker run -p 8080:80 -e A=b nginx`. */
 export function convert(text: string): Converted {
-  const args = words(text.trim().replace(/^\$\s+/, ""));
+  const args = splitArguments(text.trim().replace(/^\$\s+/, ""));
   const notes: string[] = [];
+  if (args.some((it) => /\$[\w({]/.test(it))) notes.push("Shell variables and $(…) are not expanded: they are kept as text.");
   if (args[0] === "sudo") args.shift();
   const [program] = args.splice(0, 1);
   if (program !== "docker" && program !== "podman") throw new Error("It begins with “docker run”.");
@@ -81,13 +64,13 @@ export function convert(text: string): Converted {
         break;
       }
       case "-m": case "--memory": app.mem = memory(given); break;
-      case "--cpus": app.cpus = Number(given); break;
-      case "-c": case "--cpu-shares": app.cpus = Math.round((Number(given) / 1024) * 1000) / 1000; break;
+      case "--cpus": app.cpus = number(name, given); break;
+      case "-c": case "--cpu-shares": app.cpus = Math.round((number(name, given) / 1024) * 1000) / 1000; break;
       case "-u": case "--user": app.user = given; break;
       case "-t": case "--tty": case "-it": case "-ti": app.tty = true; break;
       case "--privileged": docker.privileged = true; break;
       case "--pull": docker.forcePullImage = given === "always"; break;
-      case "--stop-timeout": app.taskKillGracePeriodSeconds = Number(given); break;
+      case "--stop-timeout": app.taskKillGracePeriodSeconds = number(name, given); break;
       case "--net": case "--network":
         network = given === "host" ? { mode: "host" } : given === "bridge" ? { mode: "container/bridge" } : { mode: "container", name: given };
         break;
@@ -134,8 +117,14 @@ function mapping(given: string, n: number, notes: string[]): Json {
   return { containerPort: inside, hostPort: 0, protocol, name: n === 0 ? "http" : `port-${inside}` };
 }
 
+function number(option: string, given: string): number {
+  if (!/^(\d+\.?\d*|\.\d+)$/.test(given)) throw new Error(`${option} ${given}: expected a number.`);
+  return Number(given);
+}
+
 function memory(given: string): number {
-  const [, amount = "0", unit = "b"] = /^([\d.]+)\s*([bkmgBKMG]?)/.exec(given) ?? [];
+  const [, amount, unit = ""] = /^(\d+(?:\.\d+)?) ?([kmg]?)(?:i?b)?$/i.exec(given) ?? [];
+  if (amount === undefined) throw new Error(`--memory ${given}: expected a size, such as 512m or 2g.`);
   const bytes = Number(amount) * { b: 1, k: 1024, m: 1024 ** 2, g: 1024 ** 3 }[unit.toLowerCase() || "b"]!;
   return Math.max(1, Math.ceil(bytes / 1024 ** 2));
 }

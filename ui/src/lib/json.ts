@@ -42,7 +42,8 @@ export function read(text: string): Read {
         }
         blank();
         literal(/:/y, "a colon");
-        object[name] = value(`${path}/${name}`);
+        // An assignment would drop a field named `__proto__`.
+        Object.defineProperty(object, name, { value: value(`${path}/${name}`), enumerable: true, writable: true, configurable: true });
         blank();
         if (text[at] === "}") break;
         literal(/,/y, "a comma or }");

@@ -8,10 +8,11 @@ import { ApiError } from "../api/refusal.ts";
 import { type App, type Deployment, active, app, deployments, touch } from "../api/store.ts";
 import type { AppSingle, AppSummary, DeploymentResult, Job, Suggestion, Task } from "../api/types.ts";
 import { cli } from "../lib/cli.ts";
-import { type Difference, definition, differences, type Json } from "../lib/diff.ts";
+import { discardDraft } from "../lib/drafts.ts";
 import { clock, count, short } from "../lib/format.ts";
 import { go, href } from "../shell/router.ts";
-import { Cli, Dialog, Differences } from "./parts.tsx";
+import { TextInput } from "./input.tsx";
+import { Cli, Dialog } from "./parts.tsx";
 
 /** Something that was done, and how it goes on. */
 export interface Deed {
@@ -53,6 +54,8 @@ export const open = (it: () => ComponentChildren): void => {
 interface Asked {
   title: string;
   verb: string;
+  /** The label of the button that closes the dialog. */
+  dismiss?: string;
   danger?: boolean;
   line: (force: boolean) => string;
   run: (force: boolean) => Promise<string | undefined>;
@@ -61,7 +64,7 @@ interface Asked {
 }
 
 /** Asks, does it, and says what went wrong beside what was asked. */
-export function Ask({ title, verb, danger, line, run, ready = true, children }: Asked) {
+export function Ask({ title, verb, dismiss = "Cancel", danger, line, run, ready = true, children }: Asked) {
   const [busy, setBusy] = useState(false);
   const [error, setError] = useState<ApiError>();
   const held = (error?.deployments.length ?? 0) > 0;
@@ -89,7 +92,7 @@ export function Ask({ title, verb, danger, line, run, ready = true, children }: 
           <button type="submit" class={danger || held ? "danger solid" : "primary"} disabled={busy || !ready}>
             {busy ? "Working…" : held ? `Take over and ${verb.toLowerCase()}` : verb}
           </button>
-          <button type="button" onClick={close}>Cancel</button>
+          <button type="button" onClick={close}>{dismiss}</button>
         </div>
       </form>
     </Dialog>
@@ -159,7 +162,7 @@ function Scale({ app }: { app: App }) {
     >
       <p>It shall have {count(app.instances, "instance")} now, and {tasks.length} {tasks.length === 1 ? "is" : "are"} there.</p>
       <p>
-        <label>Instances <input name="instances" inputMode="numeric" autofocus value={text} size={6} onInput={(event) => setText(event.currentTarget.value.trim())} /></label>
+        <label>Instances <TextInput name="instances" inputMode="numeric" autofocus value={text} size={6} onValue={setText} /></label>
       </p>
       <p aria-live="polite" class="muted">
         {Number.isNaN(to) ? "A whole number, 0 or more." : fewer > 0 ? `${count(fewer, "instance")} will be ended.` : fewer < 0 ? `${count(-fewer, "instance")} will be started.` : "As it is."}
@@ -249,6 +252,7 @@ function Remove({ app }: { app: App }) {
       line={() => cli.remove(app.id)}
       run={async (force) => {
         const deployment = await change("DELETE", withForce(appPath(app.id), force), app.id);
+        discardDraft(app.id);
         go(href("/apps"));
         return deployment;
       }}
@@ -266,7 +270,7 @@ function Remove({ app }: { app: App }) {
 /** What destroys wants the name typed of what it destroys. */
 export const Typed = ({ name, typed, onTyped }: { name: string; typed: string; onTyped: (it: string) => void }) => (
   <p>
-    <label>To go on, type <code>{name}</code> <input name="confirm" autofocus autocomplete="off" spellcheck={false} value={typed} onInput={(event) => onTyped(event.currentTarget.value.trim())} /></label>
+    <label>To go on, type <code>{name}</code> <TextInput name="confirm" autofocus autocomplete="off" spellcheck={false} value={typed} onValue={onTyped} /></label>
   </p>
 );
 
@@ -281,64 +285,6 @@ export const adjust = (id: string, it: Suggestion): void => open(() => (
     <p>It gets {it.what}. With that all that it misses has a place: it was tried on a copy of the cluster.</p>
   </Ask>
 ));
-
-/** Goes back to a stored version. */
-export async function rollback(id: string, version: string): Promise<void> {
-  try {
-    const it = await whole(id);
-    const stored = await ask<App>("GET", `${appPath(id)}/versions/${version}`);
-    const changes = differences(definition(it) as Json, definition({ ...stored, instances: it.instances }) as Json);
-    open(() => <Rollback id={id} version={version} changes={changes} />);
-  } catch (error) {
-    if (error instanceof ApiError) done(`Roll ${id} back`, undefined, error.message);
-    else throw error;
-  }
-}
-
-function Rollback({ id, version, changes }: { id: string; version: string; changes: Difference[] }) {
-  const [pins, setPins] = useState(true);
-  const [reason, setReason] = useState("");
-  return (
-    <Ask
-      title={`Roll ${id} back`}
-      verb="Roll back"
-      line={(force) => cli.rollback(id, version, pins, reason, force)}
-      run={(force) => change("POST", withForce(`/v3${appPath(id).slice(3)}/rollback`, force), id, { to: version, pin: pins, ...(pins && reason !== "" ? { reason } : {}) })}
-    >
-      <p>Back to the version of {new Date(version).toLocaleString()}. The instances are replaced step by step, and are as many as now.</p>
-      <Differences of={changes} />
-      <p><label><input type="checkbox" checked={pins} onChange={(event) => setPins(event.currentTarget.checked)} /> Pin it there: the next deployment, such as a CI job's, is refused until somebody unpins it</label></p>
-      {pins && <p><label>Why, for whoever is refused <input name="reason" autocomplete="off" value={reason} onInput={(event) => setReason(event.currentTarget.value.trim())} /></label></p>}
-    </Ask>
-  );
-}
-
-/** Takes a deployment back, or ends it where it stands. */
-export const cancel = (it: Deployment): void => open(() => <Cancel deployment={it} />);
-
-function Cancel({ deployment }: { deployment: Deployment }) {
-  const [abandon, setAbandon] = useState(false);
-  return (
-    <Ask
-      title={`Cancel deployment ${short(deployment.id)}`}
-      verb={abandon ? "End it here" : "Roll back"}
-      danger
-      line={() => (abandon ? cli.abandon(deployment.id) : cli.undo(deployment.id))}
-      run={async () => {
-        const result = await ask<Partial<DeploymentResult> | undefined>("DELETE", `/v2/deployments/${deployment.id}?force=${abandon}`);
-        touch(...deployment.changes.map((change) => change.app));
-        return result?.deploymentId;
-      }}
-    >
-      <p>It changes {count(deployment.changes.length, "app")}: {deployment.changes.map((change) => change.app).join(", ")}.</p>
-      <fieldset>
-        <legend>How</legend>
-        <label><input type="radio" name="how" checked={!abandon} onChange={() => setAbandon(false)} /> Roll back: another deployment brings back what was there</label>
-        <label><input type="radio" name="how" checked={abandon} onChange={() => setAbandon(true)} /> End it where it stands: what was changed so far stays</label>
-      </fieldset>
-    </Ask>
-  );
-}
 
 /** Holds a deployment where it is, or lets it go on. */
 export const pause = (it: Deployment): void => open(() => {

@@ -5,12 +5,13 @@ import { environments, readEnvironments } from "../api/environments.ts";
 import { session } from "../api/session.ts";
 import { ids, summary } from "../api/store.ts";
 import type { CopyRequest, Deployed, Environment, EnvironmentRequest } from "../api/types.ts";
-import { cli } from "../lib/cli.ts";
+import { type PreviewRequest, cli } from "../lib/cli.ts";
 import { below, original, pathOf } from "../lib/environments.ts";
 import { clock, count, now, span } from "../lib/format.ts";
 import { usePolled } from "../lib/poll.ts";
 import { appHref, go, href } from "../shell/router.ts";
 import { Ask, Typed, open } from "./actions.tsx";
+import { TextInput } from "./input.tsx";
 
 /** So long a preview is there where nobody says otherwise. */
 const LASTS = "72h";
@@ -51,7 +52,8 @@ interface Copy {
 }
 
 const apps = (of: Copy[]): Record<string, CopyRequest> => Object.fromEntries(of.filter((it) => it.app).map(({ app, image }) => [app, { image }]));
-const areWhole = (of: Copy[]): boolean => of.every((it) => !it.app || it.image);
+const isRepeated = (of: Copy[], n: number): boolean => of[n]!.app !== "" && of.findIndex((it) => it.app === of[n]!.app) < n;
+const areWhole = (of: Copy[]): boolean => of.every((it, n) => !it.app === !it.image && !isRepeated(of, n));
 
 /** Apps of a base, and the images that their copies get. */
 function Copies({ base, of, onCopies }: { base: string; of: Copy[]; onCopies: (it: Copy[]) => void }) {
@@ -64,18 +66,22 @@ function Copies({ base, of, onCopies }: { base: string; of: Copy[]; onCopies: (i
       <datalist id={list}>{base && ids.value.filter((id) => id.startsWith(inside)).map((id) => <option key={id} value={id.slice(inside.length)} />)}</datalist>
       {of.map((it, n) => (
         <div class="form" key={n}>
-          <label class="field-label">App of the base <input name="app" list={list} autocomplete="off" spellcheck={false} placeholder="pay/api" value={it.app} onInput={(event) => {
-            const app = event.currentTarget.value.trim();
+          <label class="field-label">App of the base <TextInput name="app" list={list} autocomplete="off" spellcheck={false} placeholder="pay/api" value={it.app} onValue={(app) => {
             // Mostly only its tag is another one.
             set(n, { app, image: it.image === image(it.app) ? image(app) : it.image });
           }} /></label>
-          <label class="field-label">Its image here <input name="image" autocomplete="off" spellcheck={false} value={it.image} onInput={(event) => set(n, { ...it, image: event.currentTarget.value.trim() })} /></label>
+          <label class="field-label">Its image here <TextInput name="image" autocomplete="off" spellcheck={false} value={it.image} onValue={(image) => set(n, { ...it, image })} /></label>
+          {isRepeated(of, n) && <p class="wrong whole" role="alert">{it.app} is listed twice.</p>}
         </div>
       ))}
       <button type="button" class="small" onClick={() => onCopies([...of, { app: "", image: "" }])}>Another app</button>
     </>
   );
 }
+
+const BaseMigration = ({ isAllowed, onChange }: { isAllowed: boolean; onChange: (isAllowed: boolean) => void }) => (
+  <p><label><input type="checkbox" checked={isAllowed} onChange={(event) => onChange(event.currentTarget.checked)} /> Allow the release command to run against the base's database</label></p>
+);
 
 /** Runs changed apps beside all others of a base. */
 export const preview = (): void => open(() => <Make />);
@@ -85,11 +91,12 @@ function Make() {
   const [base, setBase] = useState(environments.peek()?.find((it) => it.base)?.base ?? "");
   const [copies, setCopies] = useState<Copy[]>([{ app: "", image: "" }]);
   const [full, setFull] = useState(false);
+  const [allowBaseMigration, setAllowBaseMigration] = useState(false);
   const [ttl, setTtl] = useState(LASTS);
   const [link, setLink] = useState("");
   const list = useId();
   const path = pathOf(name, session.value?.scope);
-  const wish: EnvironmentRequest = { base, ttl, apps: apps(copies), ...(full && { full }), ...(link && { link }) };
+  const wish: PreviewRequest = { base, ttl, apps: apps(copies), ...(full && { full }), ...(link && { link }), ...(allowBaseMigration && { allowBaseMigration }) };
   const groups = new Set(ids.value.flatMap((id) => id.split("/").slice(1, -1).map((_, n, all) => `/${all.slice(0, n + 1).join("/")}`)));
   return (
     <Ask
@@ -105,15 +112,16 @@ function Make() {
     >
       <p>Apps that a change is about run beside all others of a base: they call each other here, and the base's where there is none.</p>
       <div class="form">
-        <label class="field-label">Pull request, or a name <input name="name" autofocus autocomplete="off" spellcheck={false} placeholder="1423" value={name} onInput={(event) => setName(event.currentTarget.value.trim())} /></label>
-        <label class="field-label">Base <input name="base" list={list} autocomplete="off" spellcheck={false} placeholder="/staging" value={base} onInput={(event) => setBase(event.currentTarget.value.trim())} /></label>
+        <label class="field-label">Pull request, or a name <TextInput name="name" autofocus autocomplete="off" spellcheck={false} placeholder="1423" value={name} onValue={setName} /></label>
+        <label class="field-label">Base <TextInput name="base" list={list} autocomplete="off" spellcheck={false} placeholder="/staging" value={base} onValue={setBase} /></label>
       </div>
       <datalist id={list}>{[...groups].map((it) => <option key={it} value={it} />)}</datalist>
       <Copies base={base} of={copies} onCopies={setCopies} />
       <p><label><input type="checkbox" checked={full} onChange={(event) => setFull(event.currentTarget.checked)} /> Copy all others of the base as well</label></p>
+      <BaseMigration isAllowed={allowBaseMigration} onChange={setAllowBaseMigration} />
       <div class="form">
-        <label class="field-label">It ends after <input name="ttl" value={ttl} onInput={(event) => setTtl(event.currentTarget.value.trim())} /></label>
-        <label class="field-label">Where to read more <input name="link" type="url" placeholder="https://…" value={link} onInput={(event) => setLink(event.currentTarget.value.trim())} /></label>
+        <label class="field-label">It ends after <TextInput name="ttl" value={ttl} onValue={setTtl} /></label>
+        <label class="field-label">Where to read more <TextInput name="link" inputMode="url" placeholder="https://…" value={link} onValue={setLink} /></label>
       </div>
     </Ask>
   );
@@ -124,7 +132,8 @@ export const swap = (of: Environment, app = "", image = ""): void => open(() => 
 
 function Swap({ of: { path, base = "" }, first }: { of: Environment; first: Copy }) {
   const [copies, setCopies] = useState([first]);
-  const wish = { apps: apps(copies) };
+  const [allowBaseMigration, setAllowBaseMigration] = useState(false);
+  const wish: PreviewRequest = { apps: apps(copies), ...(allowBaseMigration && { allowBaseMigration }) };
   return (
     <Ask
       title={first.app ? `Swap the image of ${path}/${first.app}` : `Add apps to ${path}`}
@@ -135,6 +144,7 @@ function Swap({ of: { path, base = "" }, first }: { of: Environment; first: Copy
     >
       <p>Each is copied anew from <code>{base}</code> as that is now, and gets this image.</p>
       <Copies base={base} of={copies} onCopies={setCopies} />
+      <BaseMigration isAllowed={allowBaseMigration} onChange={setAllowBaseMigration} />
     </Ask>
   );
 }
@@ -147,7 +157,7 @@ function Extend({ of: it }: { of: Environment }) {
   return (
     <Ask title={`Extend ${it.path}`} verb="Extend" ready={ttl !== ""} line={() => cli.extend(it.path, ttl)} run={() => change("PUT", it.path, { ttl })}>
       <p>It is {lasts(it)}.</p>
-      <p><label>From now on for <input name="ttl" size={8} autofocus value={ttl} onInput={(event) => setTtl(event.currentTarget.value.trim())} /></label></p>
+      <p><label>From now on for <TextInput name="ttl" size={8} autofocus value={ttl} onValue={setTtl} /></label></p>
     </Ask>
   );
 }

@@ -4,8 +4,8 @@ import type { ComponentType } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { Empty, Heading } from "./parts.tsx";
 
-/** Stands for a page until it is there. */
-export function later<P extends object>(title: string, load: () => Promise<ComponentType<P>>): ComponentType<P> {
+/** Stands for a page until it is there. A part of a page has no title. */
+export function later<P extends object>(title: string | undefined, load: () => Promise<ComponentType<P>>): ComponentType<P> {
   const loaded = signal<{ Page: ComponentType<P> } | undefined>(undefined);
   return function Later(given: P) {
     const [isGone, setGone] = useState(false);
@@ -21,7 +21,7 @@ export function later<P extends object>(title: string, load: () => Promise<Compo
     if (loaded.value) return <loaded.value.Page {...given} />;
     return (
       <>
-        <Heading title={title} />
+        {title && <Heading title={title} />}
         {isGone
           ? <Empty><p role="alert"><strong>This page did not come.</strong> The server is away, or has another version of it.</p><p><button type="button" onClick={() => location.reload()}>Load it again</button></p></Empty>
           : <p class="muted" aria-busy="true">Reading…</p>}

@@ -7,6 +7,7 @@ import { CHARS_MAX, call, who } from "../api/who.ts";
 import { cli } from "../lib/cli.ts";
 import { clock, now, span } from "../lib/format.ts";
 import { Ask, open } from "./actions.tsx";
+import { TextInput } from "./input.tsx";
 import { Act, Chip, Icon } from "./parts.tsx";
 
 /** For how long, as the API reads it and as people do. */
@@ -62,8 +63,8 @@ function Take({ path: given }: { path: string }) {
       }}
     >
       <p>Nobody else changes it until then. What fails in it is replaced all the same.</p>
-      {!given && <p><label>Path <input name="path" autofocus autocomplete="off" spellcheck={false} placeholder="/staging" value={path} onInput={(event) => setPath(event.currentTarget.value.trim())} /></label></p>}
-      <p><label>Why, for whoever meets it <input name="reason" autofocus={!!given} autocomplete="off" maxLength={500} value={reason} onInput={(event) => setReason(event.currentTarget.value.trim())} /></label></p>
+      {!given && <p><label>Path <TextInput name="path" autofocus autocomplete="off" spellcheck={false} placeholder="/staging" value={path} onValue={setPath} /></label></p>}
+      <p><label>Why, for whoever meets it <TextInput name="reason" autofocus={!!given} autocomplete="off" value={reason} onValue={setReason} /></label></p>
       <p><label>For <select value={lasts} onChange={(event) => setLasts(event.currentTarget.value)}>{LASTS.map(([value, text]) => <option key={value} value={value}>{text}</option>)}</select></label></p>
       <Name name={name} onName={setName} />
     </Ask>
@@ -72,7 +73,7 @@ function Take({ path: given }: { path: string }) {
 
 /** Others see it: who has typed none yet does so here. */
 function Name({ name, onName }: { name: string; onName: (it: string) => void }) {
-  return <p><label>Your name <input name="who" autocomplete="username" maxLength={CHARS_MAX} value={name} onInput={(event) => onName(event.currentTarget.value.trim())} /></label></p>;
+  return <p><label>Your name <TextInput name="who" autocomplete="username" maxLength={CHARS_MAX} value={name} onValue={onName} /></label></p>;
 }
 
 /** Ends a lock or a pin; that of somebody else with a reason. */
@@ -100,7 +101,7 @@ function End({ of: it }: { of: Lock }) {
     >
       <p>{terms(it)}{it.reason !== "" && `: ${it.reason}`}.</p>
       {isPin ? <p>The next deployment changes it again.</p> : <Name name={name} onName={setName} />}
-      {isBroken && <p><label>Why it cannot wait for {it.owner} <input name="why" autofocus autocomplete="off" maxLength={500} value={why} onInput={(event) => setWhy(event.currentTarget.value.trim())} /></label></p>}
+      {isBroken && <p><label>Why it cannot wait for {it.owner} <TextInput name="why" autofocus autocomplete="off" value={why} onValue={setWhy} /></label></p>}
     </Ask>
   );
 }

@@ -188,6 +188,8 @@ export function Dialog({ title, onClose, wide, children }: {
 }) {
   const dialog = useRef<HTMLDialogElement>(null);
   const id = useId();
+  // A stray click outside the dialog must not discard what the user has entered.
+  const isEdited = useRef(false);
   // Before anything else is drawn: who types at once types here, and not the keys of the page.
   useLayoutEffect(() => {
     const before = document.activeElement as HTMLElement | null;
@@ -200,7 +202,8 @@ export function Dialog({ title, onClose, wide, children }: {
       class={wide ? "wide" : ""}
       aria-labelledby={id}
       onCancel={(event) => (event.preventDefault(), onClose())}
-      onClick={(event) => event.target === dialog.current && onClose()}
+      onInput={(event) => (isEdited.current ||= (event.target as Element).closest("form") !== null)}
+      onClick={(event) => event.target === dialog.current && !isEdited.current && onClose()}
     >
       <div class="dialog">
         <div class="row">

@@ -1,10 +1,11 @@
 // A deployment's parts: which are done, which is under way, and what it waits for.
-import type { Deployment } from "../api/store.ts";
+import { type Deployment, deployments } from "../api/store.ts";
 import type { Change } from "../api/types.ts";
 import { sentence } from "../lib/format.ts";
+import { failedApps, failedFirst, isRollback } from "../lib/history.ts";
 import { appHref } from "../shell/router.ts";
 import type { Tone } from "../status.ts";
-import { Icon } from "./parts.tsx";
+import { Chip, Icon } from "./parts.tsx";
 
 /** How deployments end, in words. */
 export const RESULTS: Record<string, { tone: Tone; word: string }> = {
@@ -22,10 +23,12 @@ const ACTIONS: Record<string, string> = { create: "Create", remove: "Delete", re
 export const waits = (of: Deployment, text: string): string => (of.changes.length === 1 ? sentence(text, of.changes[0]!.app) : text);
 
 export function Steps({ of }: { of: Deployment }) {
+  const failed = failedApps(of);
+  const undoes = isRollback(of, deployments.value);
   return (
     <>
       <ol class="steps">
-        {of.changes.map((it) => <Step key={it.app} of={it} isActive={of.status === "running"} />)}
+        {failedFirst(of.changes, failed).map((it) => <Step key={it.app} of={it} isActive={of.status === "running"} hasFailed={failed.includes(it.app)} undoes={undoes} />)}
       </ol>
       {of.waiting.length > 0 && (
         <>
@@ -37,15 +40,16 @@ export function Steps({ of }: { of: Deployment }) {
   );
 }
 
-function Step({ of, isActive }: { of: Change; isActive: boolean }) {
-  const kind = of.settled ? "ok" : isActive ? "info" : "mute";
+function Step({ of, isActive, hasFailed, undoes }: { of: Change; isActive: boolean; hasFailed: boolean; undoes: boolean }) {
+  const kind = hasFailed ? "bad" : of.settled ? "ok" : isActive ? "info" : "mute";
   const counts = of.instances;
   return (
     <li>
       <span class={kind}><Icon name={kind} /></span>
       <span>
         <span class="vh">{of.settled ? "done: " : isActive ? "not done yet: " : ""}</span>
-        {ACTIONS[of.action] ?? of.action} <a href={appHref(of.app)}>{of.app}</a>
+        {undoes && of.from && of.to ? "Roll back" : ACTIONS[of.action] ?? of.action} <a href={appHref(of.app)}>{of.app}</a>
+        {hasFailed ? <> <Chip tone="bad">failed</Chip></> : !of.settled && !isActive && <span class="muted"> not finished</span>}
         {counts && !of.settled && (
           <span class="muted">
             {" "}{counts.newServing} of {counts.wanted} new serve{counts.newStaged > 0 ? `, ${counts.newStaged} starting` : ""}{counts.old > 0 ? `, ${counts.old} old left` : ""}

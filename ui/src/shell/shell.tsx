@@ -9,11 +9,11 @@ import { clock, now, span } from "../lib/format.ts";
 import { deeds, dialog, dismiss, outcome } from "../parts/actions.tsx";
 import { later } from "../parts/later.tsx";
 import { Chip, Heading, Icon, showCurrent } from "../parts/parts.tsx";
+import { UnsavedEdits } from "../parts/unsaved.tsx";
 import { AboutPage } from "../pages/about/about.tsx";
 import { AuditPage } from "../pages/audit/audit.tsx";
 import { AppPage } from "../pages/app/app.tsx";
 import { AppsPage } from "../pages/apps/apps.tsx";
-import { CreatePage } from "../pages/create/create.tsx";
 import { DeploymentPage } from "../pages/deployments/deployment.tsx";
 import { DeploymentsPage } from "../pages/deployments/deployments.tsx";
 import { EventsPage } from "../pages/events/events.tsx";
@@ -29,6 +29,7 @@ import { go, href, path } from "./router.ts";
 import { areKeysOn, Help, isHelpOpen } from "./keys.tsx";
 import { theme } from "./theme.ts";
 
+const CreatePage = later("New app", () => import("../pages/editing.ts").then((it) => it.CreatePage));
 const together = () => import("../pages/together.ts");
 const ReleasesPage = later("Releases", () => together().then((it) => it.ReleasesPage));
 const ReleasePage = later("Release", () => together().then((it) => it.ReleasePage));
@@ -58,6 +59,7 @@ export function Shell() {
         <Navigation />
         <main id="main" tabIndex={-1}>
           <Banner />
+          <UnsavedEdits />
           <Page />
         </main>
       </div>

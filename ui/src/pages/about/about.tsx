@@ -48,7 +48,7 @@ export function AboutPage() {
             <legend>Colours</legend>
             {THEMES.map(([name, text]) => <label key={name}><input type="radio" name="theme" checked={theme.value === name} onChange={() => (theme.value = name)} /> {text}</label>)}
           </fieldset>
-          {session.value?.name ? <Owner of={session.value} /> : <p><label>Your name, for others to read <input name="who" autocomplete="username" maxLength={CHARS_MAX} value={who.value} onChange={(event) => call(event.currentTarget.value)} /></label></p>}
+          {session.value?.name ? <Owner of={session.value} /> : <p><label>Your name, for others to read <input name="who" autocomplete="username" maxLength={CHARS_MAX} defaultValue={who.peek()} onChange={(event) => call(event.currentTarget.value)} /></label></p>}
           <p><label><input type="checkbox" checked={areKeysOn.value} onChange={(event) => (areKeysOn.value = event.currentTarget.checked)} /> Single letters are keys</label> <button type="button" class="small" onClick={() => (isHelpOpen.value = true)}>All keys</button></p>
         </Card>
         <Card title="For programs">

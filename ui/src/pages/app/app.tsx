@@ -10,10 +10,10 @@ import { usePolled } from "../../lib/poll.ts";
 import { changing, remove, restart, resume, run, scale, suspend } from "../../parts/actions.tsx";
 import { Act, Empty, Heading, StatusChip, showCurrent } from "../../parts/parts.tsx";
 import { Inside } from "../../parts/environments.tsx";
+import { later } from "../../parts/later.tsx";
 import { Held, lock } from "../../parts/locks.tsx";
 import { appHref, href, parameter } from "../../shell/router.ts";
 import { isAtRest } from "../../status.ts";
-import { Configuration } from "./configuration.tsx";
 import { AppDeployments } from "./history.tsx";
 import { headline } from "./headline.ts";
 import { Instances } from "./instances.tsx";
@@ -32,8 +32,10 @@ export interface Part {
   how: AppSummary;
 }
 
+const Configuration = later<Part>(undefined, () => import("../editing.ts").then((it) => it.Configuration));
+
 /** The parts of the page, by the name in its address. */
-const TABS: { name: string; tab: string; count?: (it: App) => number; part: (it: Part) => preact.JSX.Element }[] = [
+const TABS: { name: string; tab: string; count?: (it: App) => number; part: preact.ComponentType<Part> }[] = [
   { name: "Overview", tab: "", part: Overview },
   { name: "Instances", tab: "instances", count: (it) => it.tasks?.length ?? 0, part: Instances },
   { name: "Logs", tab: "logs", part: Logs },

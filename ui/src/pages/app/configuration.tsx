@@ -2,45 +2,51 @@
 import { useState } from "preact/hooks";
 import { appPath, ask } from "../../api/client.ts";
 import { ApiError } from "../../api/refusal.ts";
-import { touch } from "../../api/store.ts";
+import { type App, touch } from "../../api/store.ts";
 import type { AppSingle, DeploymentResult } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
-import { definition, differences, type Json } from "../../lib/diff.ts";
-import { Editor, parse, print } from "../../parts/editor.tsx";
+import { definition, differences, merge } from "../../lib/diff.ts";
+import { type Edit, discardDraft, drafts, keepDraft } from "../../lib/drafts.ts";
+import { Editor, evaluate, print, useDraftCleanup } from "../../parts/editor.tsx";
 import { Failure, done } from "../../parts/actions.tsx";
 import { Act, Card, Cli, Differences } from "../../parts/parts.tsx";
 import { Planned } from "../../parts/plan.tsx";
 import type { Part } from "./app.tsx";
 
 export function Configuration({ app }: Part) {
-  const [base, setBase] = useState(app);
-  const [text, setText] = useState(print(definition(app)));
+  // The response to a save is newer than `app` until the page has read the app again.
+  const [saved, setSaved] = useState<App>();
+  const latest = saved && saved.version > app.version ? saved : app;
+  const draft = drafts.value.get(app.id);
+  const [isForm, setForm] = useState(draft?.edit.isForm ?? false);
+  const base = draft?.base ?? latest;
+  const edit = draft?.edit ?? { json: print(definition(base)), typed: {}, isForm };
+  useDraftCleanup(app.id);
   const [strict, setStrict] = useState(true);
   const [isReviewing, setReviewing] = useState(false);
   const [busy, setBusy] = useState(false);
   const [error, setError] = useState<ApiError>();
-  const wanted = parse(text);
-  const changes = wanted ? differences(definition(base) as Json, wanted as Json) : [];
-  const theirs = app.version === base.version ? [] : differences(definition(base) as Json, definition(app) as Json);
+  const { wanted, text } = evaluate(edit);
+  const changes = wanted ? differences(definition(base), wanted) : [];
+  const theirs = latest.version === base.version ? [] : differences(definition(base), definition(latest));
   const held = (error?.deployments.length ?? 0) > 0;
 
-  const edit = (next: string): void => {
-    setText(next);
+  const change = (next: Edit, from = base): void => {
+    const { wanted: after, text: textAfter } = evaluate(next);
+    const isUntouched = Object.keys(next.typed).length === 0 && next.json === print(definition(from));
+    if (isUntouched) discardDraft(app.id);
+    else keepDraft(app.id, { edit: next, base: from, hasChanges: !after || differences(definition(from), after).length > 0 });
+    setForm(next.isForm);
+    if (after && textAfter === text) return;
     setError(undefined);
     setReviewing(false);
   };
-  const load = (): void => {
-    setBase(app);
-    edit(print(definition(app)));
+  const discard = (): void => {
+    discardDraft(app.id);
+    setError(undefined);
+    setReviewing(false);
   };
-  /** Others' changes under one's own: what both touched stays as it is here. */
-  const merge = (): void => {
-    const mine = new Set(changes.map((it) => it.path));
-    const next = structuredClone(wanted ?? {}) as Record<string, Json>;
-    for (const it of theirs) if (!mine.has(it.path)) assignAt(next, it.path, it.after);
-    setBase(app);
-    edit(print(next));
-  };
+  const rebase = (): void => change({ json: print(merge(definition(base), wanted, definition(latest))), typed: {}, isForm }, latest);
   /** What is wrong with the definition is shown where it stands. */
   const fail = (why: ApiError): void => {
     setError(why);
@@ -52,16 +58,19 @@ export function Configuration({ app }: Part) {
     try {
       const now = await ask<AppSingle>("GET", appPath(app.id));
       touch(app.id);
-      if (now.app.version !== base.version) {
+      if (differences(definition(base), definition(now.app)).length > 0) {
+        setSaved(now.app);
         setReviewing(false);
       } else {
         const query = `partialUpdate=false&strict=${strict}&force=${held}`;
         const result = await ask<DeploymentResult>("PUT", `${appPath(app.id)}?${query}`, text);
         done(`Change ${app.id}`, result.deploymentId);
-        const saved = await ask<AppSingle>("GET", appPath(app.id));
         touch(app.id);
-        setBase(saved.app);
-        setText(print(definition(saved.app)));
+        // Edits made during the request stay, and so does the draft if the request failed.
+        const isUnchanged = (): boolean => drafts.peek().get(app.id)?.edit === edit;
+        if (isUnchanged()) keepDraft(app.id, { edit, base, hasChanges: false });
+        setSaved((await ask<AppSingle>("GET", appPath(app.id))).app);
+        if (isUnchanged()) discardDraft(app.id);
         setReviewing(false);
       }
     } catch (caught) {
@@ -73,18 +82,18 @@ export function Configuration({ app }: Part) {
 
   return (
     <div class="col">
-      {theirs.length > 0 && (
+      {theirs.length > 0 && !busy && (
         <Card title="It was changed meanwhile" tone="held">
           <p>Somebody saved another version while this was open:</p>
           <Differences of={theirs} />
           <div class="row buttons">
-            <button type="button" class="primary" onClick={merge} disabled={!wanted}>Put my changes on theirs</button>
-            <button type="button" onClick={load}>Begin anew with theirs</button>
+            <button type="button" class="primary" onClick={rebase} disabled={!wanted}>Put my changes on theirs</button>
+            <button type="button" onClick={discard}>Begin anew with theirs</button>
           </div>
         </Card>
       )}
       <Card title="Configuration">
-        <Editor text={text} onText={edit} errors={error?.details ?? []} isNew={false} />
+        <Editor edit={edit} onEdit={change} errors={error?.details ?? []} isNew={false} />
         {error && <Failure error={error} />}
         {isReviewing && wanted && (
           <div role="region" aria-label="What will change" class="review">
@@ -98,23 +107,10 @@ export function Configuration({ app }: Part) {
           {isReviewing && changes.length > 0
             ? <Act class="primary" disabled={busy || theirs.length > 0} onClick={() => void save()}>{busy ? "Saving…" : held ? "Take over and save" : "Save"}</Act>
             : <Act class="primary" disabled={!wanted || changes.length === 0 || theirs.length > 0} onClick={() => setReviewing(true)}>Review {changes.length > 0 ? (changes.length === 1 ? "1 change" : `${changes.length} changes`) : "changes"}</Act>}
-          <button type="button" disabled={changes.length === 0} onClick={load}>Undo all</button>
+          <button type="button" disabled={!draft?.hasChanges} onClick={discard}>Undo all</button>
         </div>
         <Cli line={cli.edit(app.id, held)} />
       </Card>
     </div>
   );
-}
-
-function assignAt(to: Record<string, Json>, path: string, value: Json | undefined): void {
-  const parts = path.split(/[.[\]]+/).filter(Boolean);
-  const last = parts.pop();
-  let at = to as Record<string, Json>;
-  for (const part of parts) {
-    if (typeof at[part] !== "object" || at[part] === null) at[part] = {};
-    at = at[part] as Record<string, Json>;
-  }
-  if (last === undefined) return;
-  if (value === undefined) delete at[last];
-  else at[last] = value;
 }

@@ -1,6 +1,6 @@
 // What runs of an app.
 import { useState } from "preact/hooks";
-import type { App } from "../../api/store.ts";
+import { type App, isOutdated } from "../../api/store.ts";
 import type { Task } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
 import { ago, clock, short } from "../../lib/format.ts";
@@ -41,7 +41,7 @@ export function Cards({ app }: { app: App }) {
           <li key={it.id} class={`inst ${tone}`}>
             <strong>{it.slaveId ?? it.host}{(it.ports ?? []).length > 0 ? `:${it.ports![0]}` : ""}</strong>
             <span><Chip tone={tone}>{word}</Chip></span>
-            <span class="muted">{it.version === app.version ? "" : "older version, "}{it.startedAt ? ago(it.startedAt).replace(" ago", "") : "not started yet"}</span>
+            <span class="muted">{isOutdated(app.id, it.version) ? "older version, " : ""}{it.startedAt ? ago(it.startedAt).replace(" ago", "") : "not started yet"}</span>
             {why && <span class="hint">{why}</span>}
           </li>
         );
@@ -77,7 +77,7 @@ export function Instances({ app, how }: Part) {
                     <td><Chip tone={tone}>{word}</Chip>{why && <div class="hint">{why}</div>}</td>
                     <td><a href={href(`/node/${encodeURIComponent(it.slaveId ?? it.host)}`)}>{it.slaveId ?? it.host}</a></td>
                     <td class="num">{(it.ports ?? []).join(", ") || "–"}</td>
-                    <td>{it.version === undefined ? "–" : it.version === app.version ? "current" : <span title={it.version}>older: {clock(it.version)}</span>}</td>
+                    <td>{it.version === undefined ? "–" : !isOutdated(app.id, it.version) ? "current" : <span title={it.version}>older: {clock(it.version)}</span>}</td>
                     <td>{it.startedAt ? <Ago time={it.startedAt} /> : it.stagedAt ? <>placed <Ago time={it.stagedAt} /></> : "–"}</td>
                     <td><Act class="small danger" aria-label={`Kill ${short(it.id)}`} onClick={() => kill(app, [it])}>Kill</Act></td>
                   </tr>

@@ -1,13 +1,14 @@
 // The app at a glance: why it fails, what changes it, what runs, where it answers.
-import type { App } from "../../api/store.ts";
+import { type App, isOutdated } from "../../api/store.ts";
 import type { Evidence } from "../../api/types.ts";
 import { services } from "../../lib/consul.ts";
-import { cli } from "../../lib/cli.ts";
+import { cli, word } from "../../lib/cli.ts";
 import { ago, clock, count, figure, mib, short } from "../../lib/format.ts";
 import { plain } from "../../lib/lines.ts";
-import { cancel, changing, resetDelay, rollback } from "../../parts/actions.tsx";
+import { changing, resetDelay } from "../../parts/actions.tsx";
 import { Act, Card, Cli, Copy } from "../../parts/parts.tsx";
 import { Reasons } from "../../parts/reasons.tsx";
+import { DeploymentActions } from "../../parts/rollback.tsx";
 import { Steps } from "../../parts/steps.tsx";
 import { appHref, href } from "../../shell/router.ts";
 import { isAtRest } from "../../status.ts";
@@ -18,8 +19,7 @@ import { Runs } from "./runs.tsx";
 export function Overview({ app, why, how }: Part) {
   const isWell = isAtRest(how.status);
   const deployment = changing(app);
-  const change = deployment?.changes.find((it) => it.app === app.id);
-  const before = change?.from;
+  const command = app.cmd || (app.args ?? []).map(word).join(" ");
   return (
     <div class="two">
       <div class="col">
@@ -39,10 +39,7 @@ export function Overview({ app, why, how }: Part) {
       <div class="col">
         {deployment && (
           <Card title="Deployment under way" tone="busy" aside={`since ${clock(deployment.version)}`}
-            actions={<>
-              {before && change?.action === "replace" && <Act onClick={() => void rollback(app.id, before)}>Roll back</Act>}
-              <Act class="danger" onClick={() => cancel(deployment)}>Cancel</Act>
-            </>}>
+            actions={<DeploymentActions of={deployment} />}>
             <Steps of={deployment} />
             <p><a href={href(`/deployment/${deployment.id}`)}>The whole deployment</a></p>
           </Card>
@@ -51,10 +48,10 @@ export function Overview({ app, why, how }: Part) {
         <Card title="Definition">
           <dl class="kv">
             <dt>Image</dt><dd><code>{app.container?.docker?.image ?? "–"}</code>{how.digest && <div class="hint" title={`All instances have ${how.digest}, whatever the tag leads to by now.`}><code>{how.digest.slice(0, 19)}…</code></div>}</dd>
-            {app.cmd && <><dt>Command</dt><dd><code>{app.cmd}</code></dd></>}
+            {command && <><dt>Command</dt><dd><code class="verbatim">{command}</code></dd></>}
             <dt>Each</dt><dd>{figure(app.cpus)} CPU, {mib(app.mem)}</dd>
             <dt>Version</dt><dd><a href={appHref(app.id, "versions")}>{clock(app.version)}</a> <span class="muted">{ago(app.version)}</span></dd>
-            {Object.entries(app.labels).map(([name, it]) => [<dt key={name}>{name}</dt>, <dd key={`${name}=`}>{it || "–"}</dd>])}
+            {Object.entries(app.labels).map(([name, it]) => [<dt key={name}>{name}</dt>, <dd key={`${name}=`} class="verbatim">{it || "–"}</dd>])}
           </dl>
           <Cli line={cli.app(app.id)} />
         </Card>
@@ -66,7 +63,7 @@ export function Overview({ app, why, how }: Part) {
 /** How the last one failed. */
 function LastFailure({ app, isOver, left }: { app: App; isOver: boolean; left: Evidence | undefined }) {
   const it = app.lastTaskFailure!;
-  const isOld = it.version !== app.version;
+  const isOld = isOutdated(app.id, it.version);
   const text = `${it.appId} instance ${it.taskId} on ${it.slaveId ?? it.host}, ${it.timestamp}: ${it.state}: ${it.message}`;
   return (
     <Card title="Last failure" tone={isOld || isOver ? "" : "evidence"} aside={`instance ${short(it.taskId)} on ${it.slaveId ?? it.host}, ${ago(it.timestamp)}`} actions={<Copy text={text} what="the failure as text" />}>

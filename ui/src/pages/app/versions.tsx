@@ -1,45 +1,53 @@
 // The stored versions of an app: how each ended, what differs, and the way back.
-import { appPath, ask } from "../../api/client.ts";
+import { useRef } from "preact/hooks";
+import { appPath, ask, summaryPath } from "../../api/client.ts";
 import { type App, deployments, locksOver } from "../../api/store.ts";
-import type { VersionList } from "../../api/types.ts";
+import type { VersionList2 as VersionList } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
 import { definition, differences, type Json } from "../../lib/diff.ts";
 import { clock, short } from "../../lib/format.ts";
+import { wasRolledBack } from "../../lib/history.ts";
 import { usePolled } from "../../lib/poll.ts";
-import { rollback } from "../../parts/actions.tsx";
 import { Act, Ago, Card, Chip, Cli, Differences, Scroll } from "../../parts/parts.tsx";
+import { rollBackApp } from "../../parts/rollback.tsx";
 import { RESULTS } from "../../parts/steps.tsx";
 import { href, parameter, setParameters } from "../../shell/router.ts";
 import type { Part } from "./app.tsx";
 
-export function Versions({ app }: Part) {
-  const { value, error } = usePolled(`${app.id} ${app.version}`, () => ask<VersionList>("GET", `${appPath(app.id)}/versions`), false);
-  const all = [...new Set([app.version, ...(value?.versions ?? [])])].sort().reverse();
+export function Versions({ app, how }: Part) {
+  const { value, error } = usePolled(`${app.id} ${app.version} ${how.deployment} ${how.status}`, () => ask<VersionList>("GET", `${summaryPath(app.id)}/versions`), false);
+  // The previous list stays until the new one has loaded.
+  const known = useRef(value);
+  known.current = value ?? known.current;
+  const versions = known.current?.versions ?? [];
+  const all = [...new Set([app.version, ...versions.map((it) => it.version)])].sort().reverse();
   const from = parameter("from") || all[1] || app.version;
   const to = parameter("to") || app.version;
   const pinned = locksOver(app.id).find((it) => it.kind === "pin")?.version;
   return (
     <div class="col">
-      <Card title="Versions" aside={value && `${all.length} kept`}>
+      <Card title="Versions" aside={known.current && `${all.length} kept`}>
         {error && <p role="alert">{error.message}</p>}
         <Scroll label={`Versions of ${app.id}`}>
           <table>
             <thead><tr><th scope="col">Accepted</th><th scope="col">How it ended</th><th scope="col">Deployment</th><td /></tr></thead>
             <tbody>
               {all.map((version) => {
-                const made = deployments.value.find((it) => it.changes.some((change) => change.app === app.id && change.to === version));
-                const result = made && RESULTS[made.status];
+                // The app's own result: it may have succeeded in a deployment that failed for another app.
+                const { status = "", deployment } = versions.find((it) => it.version === version) ?? {};
+                const isUndone = wasRolledBack(app.id, version, deployments.value);
+                const result = RESULTS[isUndone && status === "superseded" ? "rolled-back" : status];
                 return (
                   <tr key={version}>
                     <th scope="row">{clock(version)} <span class="muted"><Ago time={version} /></span>{version === pinned && <> <Chip tone="warn" icon="lock">pinned</Chip></>}</th>
-                    <td>{result ? <Chip tone={result.tone}>{result.word}</Chip> : <span class="muted">no longer remembered</span>}</td>
-                    <td>{made ? <a class="nowrap" href={href(`/deployment/${made.id}`)}>{short(made.id)}</a> : "–"}</td>
+                    <td>{result ? <Chip tone={result.tone}>{result.word}</Chip> : <span class="muted">–</span>}{isUndone && result !== RESULTS["rolled-back"] && <span class="muted"> then rolled back</span>}</td>
+                    <td>{deployment ? <a class="nowrap" href={href(`/deployment/${deployment}`)}>{short(deployment)}</a> : "–"}</td>
                     <td>
                       <span class="row">
                         {version === app.version ? <Chip tone="mute" icon="ok">current</Chip> : (
                           <>
                             <button type="button" class="small" aria-label={`Compare ${clock(version)} with the current one`} onClick={() => setParameters({ from: version, to: app.version })}>Compare</button>
-                            <Act class="small" aria-label={`Roll back to ${clock(version)}`} onClick={() => void rollback(app.id, version)}>Roll back</Act>
+                            <Act class="small" aria-label={`Roll back to ${clock(version)}`} onClick={() => rollBackApp(app.id, version)}>Roll back</Act>
                           </>
                         )}
                       </span>

@@ -168,7 +168,7 @@ function AppRow({ id, depth }: { id: string; depth: number }) {
       )}
       <td class="num opt">{figure(it.cpus * it.instances.wanted)}</td>
       <td class="num opt">{mib(it.mem * it.instances.wanted)}</td>
-      <td class="opt image"><code>{clip(it.image ?? "a command", 40)}</code></td>
+      <td class="opt image"><code>{clip(it.image ?? "a command", 40)}</code>{it.runningImages && <div class="hint">running: {it.runningImages.map((image) => clip(image, 40)).join(", ")}</div>}</td>
       <td class="opt muted nowrap"><Ago time={it.configuredAt} /></td>
     </tr>
   );

@@ -5,7 +5,10 @@ import { ApiError } from "../../api/refusal.ts";
 import { touch } from "../../api/store.ts";
 import type { AppInfo, ErrorDetail } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
-import { Editor, parse, print } from "../../parts/editor.tsx";
+import { differences } from "../../lib/diff.ts";
+import { convert } from "../../lib/docker.ts";
+import { type Edit, NEW_APP, discardDraft, drafts, keepDraft } from "../../lib/drafts.ts";
+import { Editor, evaluate, parse, print, useDraftCleanup } from "../../parts/editor.tsx";
 import { Failure, done } from "../../parts/actions.tsx";
 import { Card, Cli, Dialog, Heading } from "../../parts/parts.tsx";
 import { Planned } from "../../parts/plan.tsx";
@@ -22,17 +25,21 @@ const BLANK = {
 };
 
 export function CreatePage() {
-  const [text, setText] = useState(print(BLANK));
+  const draft = drafts.value.get(NEW_APP);
+  const edit = draft?.edit ?? { json: print(BLANK), typed: {}, isForm: true };
+  useDraftCleanup(NEW_APP);
   const [notes, setNotes] = useState<string[]>([]);
   const [strict, setStrict] = useState(true);
   const [busy, setBusy] = useState(false);
   const [error, setError] = useState<ApiError>();
   const [isPasting, setPasting] = useState(false);
   const [isReviewing, setReviewing] = useState(false);
-  const wanted = parse(text);
+  const { wanted, text } = evaluate(edit);
   const id = wanted?.id;
-  const edit = (next: string): void => {
-    setText(next);
+  const change = (next: Edit): void => {
+    const { wanted: after, text: textAfter } = evaluate(next);
+    keepDraft(NEW_APP, { edit: next, hasChanges: !after || differences(BLANK, after).length > 0 });
+    if (after && textAfter === text) return;
     setError(undefined);
     setReviewing(false);
   };
@@ -42,7 +49,7 @@ export function CreatePage() {
   };
   const create = async (event: Event): Promise<void> => {
     event.preventDefault();
-    if (busy) return;
+    if (busy || !wanted) return;
     setBusy(true);
     setError(undefined);
     try {
@@ -50,6 +57,7 @@ export function CreatePage() {
       touch(made.id);
       done(`Create ${made.id}`, made.deployments[0]?.id);
       go(appHref(made.id));
+      discardDraft(NEW_APP);
     } catch (caught) {
       if (!(caught instanceof ApiError)) throw caught;
       fail(caught);
@@ -65,7 +73,7 @@ export function CreatePage() {
       <form onSubmit={(event) => void create(event)} noValidate class="col">
         <Card title="Definition">
           {notes.length > 0 && <div class="notice warn"><ul class="plain">{notes.map((it) => <li key={it}>{it}</li>)}</ul></div>}
-          <Editor text={text} onText={edit} errors={errors} isNew key={isPasting ? "pasting" : "editing"} />
+          <Editor edit={edit} onEdit={change} errors={errors} isNew />
           {error && <Failure error={error} />}
           {isReviewing && wanted && (
             <div role="region" aria-label="What will happen" class="review">
@@ -77,20 +85,21 @@ export function CreatePage() {
           <div class="row buttons">
             <button type="submit" class="primary" disabled={busy || !wanted}>{busy ? "Creating…" : `Create${typeof id === "string" && id.length > 1 ? ` ${id}` : ""}`}</button>
             <button type="button" disabled={!wanted || isReviewing} onClick={() => setReviewing(true)}>Say what will happen</button>
+            <button type="button" disabled={!draft?.hasChanges} onClick={() => (discardDraft(NEW_APP), setNotes([]), setError(undefined), setReviewing(false))}>Discard changes</button>
           </div>
           <Cli line={cli.create()} />
         </Card>
       </form>
-      {isPasting && <Paste onClose={() => setPasting(false)} onApp={(it, told) => (edit(it), setNotes(told), setPasting(false))} />}
+      {isPasting && <Paste replacesEdits={draft?.hasChanges ?? false} onClose={() => setPasting(false)} onApp={(json, told) => (change({ json, typed: {}, isForm: true }), setNotes(told), setPasting(false))} />}
     </>
   );
 }
 
 /** Reads what was copied elsewhere. */
-function Paste({ onClose, onApp }: { onClose: () => void; onApp: (text: string, notes: string[]) => void }) {
+function Paste({ replacesEdits, onClose, onApp }: { replacesEdits: boolean; onClose: () => void; onApp: (text: string, notes: string[]) => void }) {
   const [text, setText] = useState("");
   const [wrong, setWrong] = useState("");
-  const take = async (event: Event): Promise<void> => {
+  const take = (event: Event): void => {
     event.preventDefault();
     try {
       if (/^\s*[[{]/.test(text)) {
@@ -99,7 +108,6 @@ function Paste({ onClose, onApp }: { onClose: () => void; onApp: (text: string, 
         const app = given && typeof given.app === "object" && given.app !== null ? given.app : given;
         onApp(app ? print(app) : text, []);
       } else {
-        const { convert } = await import("../../lib/docker.ts");
         const { app, notes } = convert(text);
         onApp(print(app), notes);
       }
@@ -109,9 +117,10 @@ function Paste({ onClose, onApp }: { onClose: () => void; onApp: (text: string, 
   };
   return (
     <Dialog title="Paste JSON or docker run" onClose={onClose} wide>
-      <form onSubmit={(event) => void take(event)}>
+      <form onSubmit={(event) => take(event)}>
         <label class="field-label" for="pasted"><span>An app's JSON, of Marathon or of <code>ekiden app show -o json</code>, or a line such as <code class="nowrap">docker run -p 80:8080 web:1</code></span></label>
         <textarea id="pasted" class="prose" rows={8} autofocus spellcheck={false} value={text} aria-invalid={wrong !== ""} onInput={(event) => setText(event.currentTarget.value)} />
+        {replacesEdits && <p class="caution">This replaces everything that you have entered for the new app.</p>}
         {wrong && <p class="wrong" role="alert">{wrong}</p>}
         <div class="row buttons">
           <button type="submit" class="primary" disabled={text.trim() === ""}>Read it</button>

@@ -1,16 +1,34 @@
 // One deployment: its steps, what it waits for, what it changes.
 import { ask } from "../../api/client.ts";
 import { type Deployment, active, deployments } from "../../api/store.ts";
+import type { Evidence } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
 import { ago, clock, short, span } from "../../lib/format.ts";
+import { displayStatus, failedApps, failedFirst, isRollback } from "../../lib/history.ts";
 import { usePolled } from "../../lib/poll.ts";
-import { cancel, pause, rollback } from "../../parts/actions.tsx";
+import { pause } from "../../parts/actions.tsx";
 import { Left } from "../../parts/evidence.tsx";
 import { Origin } from "../../parts/origin.tsx";
 import { Act, Card, Chip, Cli, Empty, Heading } from "../../parts/parts.tsx";
+import { DeploymentActions, rollBackApp } from "../../parts/rollback.tsx";
 import { RESULTS, Steps } from "../../parts/steps.tsx";
 import { appHref, href } from "../../shell/router.ts";
 import { Compared } from "../app/versions.tsx";
+
+/** The page shows cards for at most this many apps. */
+const CARDS_MAX = 20;
+
+/** An app's last failure. A deployment keeps diagnostics for only a few apps, so `reason` stands in for the others. */
+function FailureCard({ app, isCause, evidence, reason }: { app: string; isCause?: boolean; evidence: Evidence | undefined; reason?: string }) {
+  const link = <a href={appHref(app)}>{app}</a>;
+  return (
+    <Card title={isCause ? <>{link} failed</> : <>Last failure of {link}</>} tone="evidence" aside={evidence && `instance ${short(evidence.task)} on ${evidence.node}, ${ago(evidence.at)}`}>
+      <p><strong>{evidence?.message ?? reason}</strong></p>
+      {evidence && <Left of={evidence} />}
+      <p><a href={appHref(app, "logs", evidence?.task)}>Show logs</a></p>
+    </Card>
+  );
+}
 
 export function DeploymentPage({ id }: { id: string }) {
   const isActive = active.value.has(id);
@@ -24,9 +42,13 @@ export function DeploymentPage({ id }: { id: string }) {
       </>
     );
   }
-  const result = RESULTS[it.status] ?? { tone: "mute" as const, word: it.status };
+  const status = displayStatus(it, deployments.value);
+  const failed = failedApps(it);
+  const evidence = it.evidence ?? [];
+  const kind = isRollback(it, deployments.value) ? "Rollback" : "Deployment";
+  const result = RESULTS[status] ?? { tone: "mute" as const, word: it.status };
   const names = it.changes.map((change) => change.app);
-  const title = names.length === 0 ? "Deployment that changes nothing" : names.length === 1 ? `Deployment of ${names[0]}` : `Deployment of ${names.length} apps`;
+  const title = names.length === 0 ? "Deployment that changes nothing" : names.length === 1 ? `${kind} of ${names[0]}` : `${kind} of ${names.length} apps`;
   return (
     <>
       <p class="crumb"><a href={href("/deployments")}>Deployments</a> /</p>
@@ -36,29 +58,25 @@ export function DeploymentPage({ id }: { id: string }) {
         {it.status === "running" && (
           <span class="row end">
             <Act onClick={() => pause(it)}>{it.paused ? "Continue" : "Pause"}</Act>
-            <Act class="danger" onClick={() => cancel(it)}>Cancel</Act>
+            <DeploymentActions of={it} />
           </span>
         )}
       </div>
       <p class="lead">
         Began {clock(it.version)}, {it.endedAt ? `ended after ${span(Date.parse(it.endedAt) - Date.parse(it.version))}` : `${ago(it.version)}`}.
-        {it.by && <> {it.status === "superseded" ? "Superseded" : "Rolled back"} by <a href={href(`/deployment/${it.by}`)}>{short(it.by)}</a>.</>}
+        {it.by && <> {status === "superseded" ? "Superseded" : "Rolled back"} by <a href={href(`/deployment/${it.by}`)}>{short(it.by)}</a>.</>}
       </p>
       <div class="grid">
+        {failed.slice(0, CARDS_MAX).map((app) => <FailureCard key={app} app={app} isCause evidence={evidence.find((left) => left.app === app)} reason={it.waiting.join(" ")} />)}
         <Card title="Steps" tone={it.status === "failed" ? "evidence" : it.status === "running" ? "busy" : ""}>
           <Steps of={it} />
           <Cli line={cli.deployment(it.id)} />
         </Card>
-        {(it.evidence ?? []).map((left) => (
-          <Card key={left.task} title={<>Last failure of <a href={appHref(left.app)}>{left.app}</a></>} tone="evidence" aside={`instance ${short(left.task)} on ${left.node}, ${ago(left.at)}`}>
-            <p><strong>{left.message}</strong></p>
-            <Left of={left} />
-          </Card>
-        ))}
+        {evidence.filter((left) => !failed.includes(left.app)).map((left) => <FailureCard key={left.app} app={left.app} evidence={left} />)}
         <Origin of={it} />
-        {it.changes.slice(0, 20).map((change) => (
+        {failedFirst(it.changes, failed).slice(0, CARDS_MAX).map((change) => (
           <Card key={change.app} title={<a href={appHref(change.app)}>{change.app}</a>}
-            actions={change.from && change.to && it.status !== "running" && <Act class="small" onClick={() => void rollback(change.app, change.from!)}>Roll back to before</Act>}>
+            actions={change.from && change.to && change.from !== change.to && it.status !== "running" && <Act class="small" onClick={() => rollBackApp(change.app, change.from!)}>Roll back</Act>}>
             <dl class="kv">
               {change.from && <><dt>Before</dt><dd>{clock(change.from)}</dd></>}
               {change.to && <><dt>After</dt><dd>{clock(change.to)}</dd></>}

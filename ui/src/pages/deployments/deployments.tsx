@@ -4,6 +4,7 @@ import { ask } from "../../api/client.ts";
 import { type Deployment, active, deployments } from "../../api/store.ts";
 import type { DeploymentList } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
+import { displayStatus } from "../../lib/history.ts";
 import { Card, Cli, Empty, Heading } from "../../parts/parts.tsx";
 import { RESULTS } from "../../parts/steps.tsx";
 import { parameter, setParameters } from "../../shell/router.ts";
@@ -18,7 +19,7 @@ export function DeploymentsPage() {
   const past = deployments.value.filter((it) => it.status !== "running");
   const [older, setOlder] = useState<Deployment[]>([]);
   const [isEnd, setEnd] = useState(false);
-  const passes = (it: Deployment): boolean => (!wanted || it.status === wanted) && (!text || it.changes.some((change) => change.app.includes(text)));
+  const passes = (it: Deployment): boolean => (!wanted || displayStatus(it, deployments.value) === wanted) && (!text || it.changes.some((change) => change.app.includes(text)));
   const more = async (): Promise<void> => {
     const before = (older.at(-1) ?? past.at(-1))?.version;
     const { deployments: found } = await ask<DeploymentList>("GET", `/v3/deployments?before=${before}`);

@@ -6,6 +6,7 @@ import { cli } from "../../lib/cli.ts";
 import { count } from "../../lib/format.ts";
 import { usePolled } from "../../lib/poll.ts";
 import { Ask, open } from "../../parts/actions.tsx";
+import { TextInput } from "../../parts/input.tsx";
 import { Act, Card, Empty, Scroll } from "../../parts/parts.tsx";
 import { appHref, go, href } from "../../shell/router.ts";
 
@@ -53,8 +54,8 @@ function Close({ of, drain }: { of: Node; drain: boolean }) {
       run={async () => void await ask("PUT", `${path(of.name)}/cordon`, body)}
     >
       {drain ? <Forecast of={of} /> : <p>It takes no new instances then; {count(of.nInstances, "instance")} on it {of.nInstances === 1 ? "stays" : "stay"}.</p>}
-      <p><label>Why <input name="reason" autofocus value={reason} onInput={(event) => setReason(event.currentTarget.value.trim())} /></label></p>
-      <p><label>Open it again after <input name="for" size={8} placeholder="2h" value={lasts} onInput={(event) => setLasts(event.currentTarget.value.trim())} /></label></p>
+      <p><label>Why <TextInput name="reason" autofocus value={reason} onValue={setReason} /></label></p>
+      <p><label>Open it again after <TextInput name="for" size={8} placeholder="2h" value={lasts} onValue={setLasts} /></label></p>
     </Ask>
   );
 }

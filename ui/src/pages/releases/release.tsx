@@ -8,6 +8,7 @@ import { pieces } from "../../lib/notes.ts";
 import { usePolled } from "../../lib/poll.ts";
 import { close, open } from "../../parts/actions.tsx";
 import { Origin } from "../../parts/origin.tsx";
+import { TextInput } from "../../parts/input.tsx";
 import { Act, Ago, Card, Cli, Copy, Dialog, Empty, Heading, Scroll } from "../../parts/parts.tsx";
 import { href } from "../../shell/router.ts";
 import { PACE, places } from "./parts.tsx";
@@ -100,7 +101,7 @@ function Promote({ id }: { id: string }) {
   return (
     <Dialog title={`Promote ${id}`} onClose={close}>
       <p>The command line does it: it lays what differs in the environment over the release's app file, and deploys that with the very images that were released.</p>
-      <p><label>Environment, as the app file names it <input class="full" autofocus spellcheck={false} list="places" value={to} onInput={(event) => setTo(event.currentTarget.value.trim())} /></label></p>
+      <p><label>Environment, as the app file names it <TextInput class="full" autofocus spellcheck={false} list="places" value={to} onValue={setTo} /></label></p>
       <datalist id="places">{places().map((it) => <option key={it} value={it} />)}</datalist>
       <Cli line={cli.promote(id, to)} />
       <p class="muted">Where a newer release is, this brings the older one back.</p>

@@ -1,0 +1,43 @@
+// Unsaved edits of app definitions. They outlive the page that shows them, and the browser asks before it discards them.
+import { computed, signal } from "@preact/signals";
+import type { App } from "../api/store.ts";
+import type { FieldTexts } from "./form.ts";
+
+/** The content of the editor. */
+export interface Edit {
+  /** The definition as JSON, without the form's edits. */
+  json: string;
+  /** What the user typed into the form since `json` last changed. */
+  typed: FieldTexts;
+  isForm: boolean;
+}
+
+export interface Draft {
+  edit: Edit;
+  /** The version that the edit started from; absent for a new app. */
+  base?: App;
+  hasChanges: boolean;
+}
+
+/** The key of the draft of a new app. Every other key is an app's id. */
+export const NEW_APP = "new";
+
+export const drafts = signal<ReadonlyMap<string, Draft>>(new Map());
+
+/** The keys of the drafts that differ from what is stored. */
+export const unsaved = computed(() => [...drafts.value].filter(([, it]) => it.hasChanges).map(([key]) => key));
+
+export function keepDraft(key: string, draft: Draft): void {
+  drafts.value = new Map(drafts.peek()).set(key, draft);
+}
+
+export function discardDraft(key: string): void {
+  drafts.value = new Map([...drafts.peek()].filter(([it]) => it !== key));
+}
+
+/** Makes the browser ask before a reload, or before it closes the tab, while there are unsaved edits. */
+export function guardDrafts(): void {
+  addEventListener("beforeunload", (event) => {
+    if (unsaved.peek().length > 0) event.preventDefault();
+  });
+}

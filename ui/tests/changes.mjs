@@ -1,0 +1,282 @@
+// Tests in Chromium of the ways to change an app: forms, unsaved edits, rollbacks and volumes.
+//
+// `tests/tests/e2e/browser.rs` runs this against its own server, which it names in EKIDEN_URL.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { after, test } from "node:test";
+import { BASE, api, eventually, launch, open, wrongs } from "./browser.mjs";
+
+/** Any image with a shell and `sleep`. */
+const IMAGE = process.env.EKIDEN_TEST_IMAGE ?? "ekiden-demo-shell:1";
+const AXE = readFileSync(new URL("../node_modules/axe-core/axe.min.js", import.meta.url), "utf8");
+const browser = await launch();
+after(() => browser.close());
+
+/** Defines a test that gets a new page, and that fails if the page logs an error. */
+function browserTest(name, body) {
+  test(name, async () => {
+    wrongs.length = 0;
+    const context = await open(browser);
+    const page = await context.newPage();
+    try {
+      await body(page, page.locator("dialog"));
+      assert.deepEqual(wrongs, []);
+    } catch (error) {
+      console.log(await page.locator("body").innerText());
+      throw error;
+    } finally {
+      await context.close();
+    }
+  });
+}
+
+const app = (id, fields = {}) => ({
+  id, instances: 1, cpus: 0.02, mem: 16, cmd: "trap exit TERM; sleep 999 & wait", labels: { EKIDEN_MIN_LIVE: "0" }, taskKillGracePeriodSeconds: 1,
+  container: { type: "DOCKER", docker: { image: IMAGE } }, portDefinitions: [], ...fields,
+});
+const stored = async (id) => (await api("GET", `/v2/apps${id}`)).json.app;
+const definitionOf = async (id) => (await api("GET", `/v2/apps${id}/versions/${(await stored(id)).version}`)).json;
+const settled = (id) => eventually(`the deployment of ${id} has ended`, async () => (await stored(id)).deployments.length === 0);
+const button = (scope, name) => scope.getByRole("button", { name, exact: true });
+const field = (scope, label) => scope.getByLabel(label, { exact: true });
+const tab = (page, name) => page.locator(".tabs").getByRole("link", { name }).click();
+
+async function request(method, path, body) {
+  const { status, json } = await api(method, path, body);
+  assert.ok(status < 300, `${method} ${path}: ${status} ${JSON.stringify(json)}`);
+  return json;
+}
+
+async function deploy(definition) {
+  await request("PUT", `/v2/apps${definition.id}`, definition);
+  await settled(definition.id);
+}
+
+async function openForm(page, id) {
+  await page.goto(`${BASE}/ui/app${id}?tab=configuration`);
+  await button(page, "Form").click();
+}
+
+async function save(page, id) {
+  await page.getByRole("button", { name: /^Review \d/ }).click();
+  await button(page, "Save").click();
+  await page.locator(".deed", { hasText: `Change ${id}: succeeded` }).waitFor();
+}
+
+/** Types at the end of a field, key by key. */
+async function append(input, text) {
+  await input.press("Control+End");
+  await input.pressSequentially(text);
+}
+
+async function assertAccessible(page) {
+  await page.evaluate(AXE);
+  const { violations } = await page.evaluate(() => globalThis.axe.run({ resultTypes: ["violations"] }));
+  assert.deepEqual(violations.map((it) => `${it.id}: ${it.nodes[0].html}`), []);
+}
+
+browserTest("a new app gets the numbers and the .env text that were entered", async (page) => {
+  await page.goto(`${BASE}/ui/new`);
+  await field(page, "Id").fill("/new/web");
+  await field(page, "Image").fill(IMAGE);
+  await field(page, "Instances").fill("0");
+  const cpus = field(page, "CPUs");
+  await cpus.press("End");
+  await cpus.press("Backspace");
+  assert.equal(await cpus.inputValue(), "0.");
+  await cpus.pressSequentially("05");
+  await field(page, "Memory, MiB").fill("64MB");
+  await field(page, "Environment").fill("A=1\nsecond line");
+  await page.getByText("Enter a number of MiB").waitFor();
+  await page.getByText("Line 2: expected NAME=value").waitFor();
+  assert.ok(await button(page, "Create").isDisabled());
+  await assertAccessible(page);
+  await field(page, "Memory, MiB").fill("64");
+  await field(page, "Environment").fill('# from .env\nexport A=1\nB="quoted"\nPEM="one\ntwo"');
+  await button(page, "Create /new/web").click();
+  await page.getByRole("heading", { name: "web", level: 1 }).waitFor();
+  const created = await stored("/new/web");
+  assert.deepEqual([created.cpus, created.mem, created.env], [0.05, 64, { A: "1", B: "quoted", PEM: "one\ntwo" }]);
+  assert.equal(await page.getByText("unsaved changes").count(), 0);
+});
+
+browserTest("editing some fields leaves every other stored value unchanged", async (page) => {
+  await request("PUT", "/v3/secrets/edit/key", { value: "canary" });
+  await deploy(app("/edit/web", {
+    instances: 0, cmd: "echo one\nsleep 999\n", backoffFactor: 1.5, secrets: { key: { source: "/edit/key" } },
+    env: { MULTI: "line1\nline2", CRLF: "a\r\nb", JSON: '{"a": "b #c"}', QUOTED: '"x"', SPACE: " x ", KEY: { secret: "key" } },
+    labels: { "rule.a": "Host(`a`)\nb=c", EKIDEN_RELEASE_COMMAND: "true\ntrue" },
+    networks: [{ mode: "container/bridge" }], portDefinitions: undefined,
+    container: { type: "DOCKER", docker: { image: IMAGE }, portMappings: [{ containerPort: 53, name: "dns", protocol: "udp", labels: { a: "b" } }] },
+  }));
+  const before = await definitionOf("/edit/web");
+  await openForm(page, "/edit/web");
+  assert.equal(await field(page, "Command").inputValue(), before.cmd);
+  await append(field(page, "Command"), "true");
+  await append(field(page, "Environment"), "\nNEW=1");
+  await append(field(page, "Labels"), "\nteam=pay");
+  await field(page, "CPUs").press("End");
+  await field(page, "CPUs").press("Backspace");
+  await field(page, "CPUs").press("5");
+  await field(page, "Ports of the container").fill("");
+  await field(page, "Ports of the container").pressSequentially("54 dns");
+  await field(page, "Network").selectOption("host");
+  await field(page, "Network").selectOption("container/bridge");
+  await save(page, "/edit/web");
+  const now = await definitionOf("/edit/web");
+  assert.deepEqual(now, {
+    ...before, version: now.version, versionInfo: now.versionInfo, cpus: 0.05, cmd: `${before.cmd}true`,
+    env: { ...before.env, NEW: "1" }, labels: { ...before.labels, team: "pay" },
+    container: { ...before.container, portMappings: [{ ...before.container.portMappings[0], containerPort: 54 }] },
+  });
+});
+
+browserTest("a command that is a list is shown and stays a list", async (page) => {
+  await deploy(app("/list/web", { instances: 0, cmd: undefined, args: ["sleep", "a b"] }));
+  await openForm(page, "/list/web");
+  assert.equal(await field(page, "Command").inputValue(), "sleep 'a b'");
+  await append(field(page, "Command"), ' "c d"');
+  await save(page, "/list/web");
+  const { cmd, args } = await stored("/list/web");
+  assert.deepEqual([cmd ?? null, args], [null, ["sleep", "a b", "c d"]]);
+  await tab(page, "Overview");
+  await page.getByText("sleep 'a b' 'c d'").waitFor();
+});
+
+browserTest("unsaved edits survive navigation and a concurrent change, and a reload asks first", async (page) => {
+  await deploy(app("/draft/web", { instances: 0, labels: { "a.b": "1" } }));
+  await openForm(page, "/draft/web");
+  await field(page, "Environment").fill('A="not closed yet');
+  await tab(page, "Logs");
+  await page.getByText("You have unsaved changes to /draft/web.").waitFor();
+  await page.goBack();
+  assert.equal(await field(page, "Environment").inputValue(), 'A="not closed yet');
+  await append(field(page, "Environment"), '"');
+
+  await page.getByRole("link", { name: "Nodes" }).click();
+  const asked = page.waitForEvent("dialog").then(async (it) => (await it.dismiss(), it.type()));
+  await page.evaluate(() => void setTimeout(() => location.reload()));
+  assert.equal(await asked, "beforeunload");
+
+  await request("PUT", "/v2/apps/draft/web", { labels: { "a.b": "2" } });
+  await page.getByRole("link", { name: "Continue editing" }).click();
+  await button(page, "Put my changes on theirs").click();
+  await save(page, "/draft/web");
+  const { env, labels } = await stored("/draft/web");
+  assert.deepEqual([env, labels], [{ A: "not closed yet" }, { "a.b": "2" }]);
+
+  await field(page, "CPUs").fill("3");
+  await tab(page, "Overview");
+  await button(page, "Discard changes").click();
+  await tab(page, "Configuration");
+  await button(page, "Form").click();
+  assert.equal(await field(page, "CPUs").inputValue(), "0.02");
+});
+
+browserTest("a dialog keeps what was typed, and allows a base migration only when asked to", async (page, dialog) => {
+  await deploy(app("/base/web", { instances: 0 }));
+  await page.goto(`${BASE}/ui/app/base/web`);
+  await button(page, "Lock").click();
+  const reason = dialog.getByLabel("Why");
+  await reason.pressSequentially("load ");
+  // This renders the dialog again.
+  await dialog.getByRole("combobox").selectOption({ index: 0 });
+  await page.mouse.click(2, 2);
+  await append(reason, "test");
+  assert.equal(await reason.inputValue(), "load test");
+
+  await page.goto(`${BASE}/ui/environments`);
+  await button(page, "New preview…").click();
+  await dialog.getByLabel("Pull request, or a name").fill("7");
+  // The server rejects this base, so the dialog stays open.
+  await field(dialog, "Base").fill("/missing");
+  await dialog.getByLabel("Copy all others").check();
+  const submit = async () => {
+    const [sent] = await Promise.all([page.waitForRequest((it) => it.method() === "PUT"), button(dialog, "Make it").click()]);
+    await sent.response();
+    return sent.postDataJSON();
+  };
+  assert.ok(!("allowBaseMigration" in await submit()));
+  await dialog.getByLabel("Allow the release command to run against the base's database").check();
+  assert.equal((await submit()).allowBaseMigration, true);
+});
+
+/** A change that never becomes healthy. */
+const BROKEN = { cmd: "exit 3", healthChecks: [{ protocol: "COMMAND", command: { value: "false" } }] };
+
+browserTest("a failing deployment is rolled back with one confirmation, and only replaced instances are older", async (page, dialog) => {
+  const good = app("/back/web");
+  await deploy(good);
+  await deploy({ id: good.id, instances: 2 });
+  await page.goto(`${BASE}/ui/app/back/web?tab=instances`);
+  const current = page.getByRole("cell", { name: "current", exact: true });
+  await current.nth(1).waitFor();
+
+  await request("PUT", "/v2/apps/back/web", BROKEN);
+  await page.getByRole("cell", { name: /^older/ }).nth(1).waitFor();
+  await tab(page, "Overview");
+  await page.getByText("older version").first().waitFor();
+  await button(page, "Stop").click();
+  assert.equal(await dialog.getByText("Roll back").count(), 0);
+  await button(dialog, "Keep deploying").click();
+  await button(page, "Roll back").click();
+  await dialog.locator(".diff", { hasText: "exit 3" }).waitFor();
+  await dialog.getByLabel("Reason").fill("it exits");
+  await assertAccessible(page);
+  await button(dialog, "Roll back").click();
+  await page.locator(".deed", { hasText: "Roll back /back/web: succeeded" }).waitFor();
+  await page.getByRole("note").getByText("it exits").waitFor();
+  assert.equal((await stored(good.id)).cmd, good.cmd);
+  await page.getByText("older version").first().waitFor({ state: "detached" });
+  await tab(page, "Deployments");
+  await page.getByRole("row", { name: /succeeded roll back \/back\/web/ }).waitFor();
+  await page.getByRole("row", { name: /rolled back replace \/back\/web/ }).waitFor();
+  await tab(page, "Versions");
+  await page.getByRole("cell", { name: "rolled back" }).waitFor();
+});
+
+browserTest("an earlier version and a deployment of several apps are rolled back with one confirmation", async (page, dialog) => {
+  const apps = [app("/many/a", { instances: 0, env: { V: "1" } }), app("/many/b", { instances: 0 })];
+  for (const it of [...apps, { id: "/many/a", env: { V: "2" } }]) await deploy(it);
+  // No node has this much memory, so the deployment keeps running.
+  const stuck = { instances: 1, mem: 100_000_000 };
+  const { id } = await request("POST", "/v3/deploy", { apps: apps.map((it) => ({ ...it, ...stuck })) });
+  await page.goto(`${BASE}/ui/deployment/${id}`);
+  await button(page, "Roll back").click();
+  await dialog.getByLabel("Pin /many/a, /many/b").uncheck();
+  await button(dialog, "Roll back").click();
+  await page.locator(".head-row .chip", { hasText: "rolled back" }).waitFor();
+  await settled("/many/a");
+  assert.deepEqual([(await stored("/many/a")).env, (await stored("/many/b")).mem], [{ V: "2" }, 16]);
+
+  await request("PUT", "/v2/apps/many/a", stuck);
+  await page.goto(`${BASE}/ui/app/many/a?tab=versions`);
+  await page.getByRole("button", { name: /^Roll back to/ }).last().click();
+  await dialog.getByText("It ends the deployment in progress.").waitFor();
+  await button(dialog, "Roll back").click();
+  await page.getByRole("note").getByText(/^Pinned/).waitFor();
+  const { env, mem } = await stored("/many/a");
+  assert.deepEqual([env, mem], [{ V: "1" }, 16]);
+
+  // After two bad versions in a row, the rollback skips both.
+  await request("PUT", "/v2/apps/many/b", stuck);
+  await request("PUT", "/v2/apps/many/b?force=true", { cpus: 0.03 });
+  await page.goto(`${BASE}/ui/app/many/b`);
+  await button(page, "Roll back").click();
+  await button(dialog, "Roll back").click();
+  await page.getByRole("note").getByText(/^Pinned/).waitFor();
+  assert.equal((await stored("/many/b")).mem, 16);
+});
+
+browserTest("the job that failed a deployment is marked and comes first", async (page) => {
+  const job = app("/shop/migrate", { cmd: "sleep 1; echo no such column; exit 1", labels: { EKIDEN_JOB: "true" } });
+  const { id } = await request("POST", "/v3/deploy", { apps: [app("/shop/api", BROKEN), app("/shop/cart", { instances: 0 }), job] });
+  await page.goto(`${BASE}/ui/deployment/${id}`);
+  await page.locator(".head-row .chip", { hasText: "failed" }).waitFor();
+  await page.locator(".card").first().getByRole("heading", { name: "/shop/migrate failed" }).waitFor();
+  assert.deepEqual(await page.locator(".steps li", { has: page.locator(".chip.bad") }).getByRole("link").allInnerTexts(), ["/shop/migrate"]);
+  await assertAccessible(page);
+  await page.goto(`${BASE}/ui/app/shop/cart?tab=versions`);
+  await page.getByRole("cell", { name: "succeeded" }).waitFor();
+  await request("DELETE", "/v2/groups/shop?force=true");
+});
