@@ -280,3 +280,51 @@ browserTest("the job that failed a deployment is marked and comes first", async 
   await page.getByRole("cell", { name: "succeeded" }).waitFor();
   await request("DELETE", "/v2/groups/shop?force=true");
 });
+
+browserTest("volumes are listed, retained after a delete, restored, and destroyed only on request", async (page, dialog) => {
+  const id = "/kept/db";
+  const container = { type: "DOCKER", docker: { image: IMAGE }, volumes: [{ containerPath: "/data", mode: "RW", persistent: { size: 16 } }] };
+  await deploy(app(id, { container, upgradeStrategy: { minimumHealthCapacity: 0, maximumOverCapacity: 0 } }));
+  const volumes = async () => (await request("GET", `/v3/volumes?app=${id}`)).volumes.filter((it) => it.status !== "destroying");
+  const [original] = await volumes();
+  const row = (status) => page.getByRole("row", { name: new RegExp(`/data .*${status}`) });
+  const confirm = async (name) => {
+    assert.ok(await button(dialog, name).isDisabled());
+    await dialog.getByLabel("To go on, type").fill(id);
+    await button(dialog, name).click();
+    await dialog.waitFor({ state: "detached" });
+  };
+
+  await page.goto(`${BASE}/ui/app${id}`);
+  await row("in use").waitFor();
+  await button(page, "Scale").click();
+  await dialog.getByLabel("Instances").fill("2");
+  await dialog.getByText("1 new instance starts with an empty volume.").waitFor();
+  await button(dialog, "Scale").click();
+  await page.locator(".deed", { hasText: `Scale ${id}: succeeded` }).waitFor();
+  await deploy({ id, instances: 1 });
+  await row("unused").getByRole("button", { name: /^Remove/ }).click();
+  await dialog.getByText("The data in 1 volume is destroyed immediately").waitFor();
+  await confirm("Destroy data");
+  assert.deepEqual((await volumes()).map((it) => it.id), [original.id]);
+
+  await button(page, "Delete").click();
+  await dialog.getByText("is kept for 7 days").waitFor();
+  await assertAccessible(page);
+  await confirm("Delete");
+  await page.getByRole("link", { name: "Volumes", exact: true }).click();
+  await row("retained").getByRole("button", { name: /^Restore/ }).click();
+  await dialog.getByText(`${id} is created again`).waitFor();
+  await assertAccessible(page);
+  await button(dialog, "Restore").click();
+  await row("in use").getByRole("link", { name: id }).click();
+  await settled(id);
+  assert.deepEqual((await volumes()).map((it) => [it.id, it.status]), [[original.id, "in-use"]]);
+
+  await button(page, "Delete").click();
+  await dialog.getByLabel("Destroy the data now").check();
+  await dialog.getByText("The data in 1 volume is destroyed immediately").waitFor();
+  await confirm("Delete and destroy data");
+  await page.locator(".deed", { hasText: `Delete ${id}: succeeded` }).nth(1).waitFor();
+  assert.deepEqual(await volumes(), []);
+});

@@ -544,7 +544,7 @@ await promise("axe finds nothing on any page, in both themes, wide and narrow", 
     ["/ui/releases", "Releases"], ["/ui/release/seen/1.0.0", "1.0.0"], ["/ui/release/seen/1.0.0", "1.0.0", click("Promote…")], ["/ui/release/none", "none"],
     ["/ui/flow", "Flow"], ["/ui/flow?view=table", "Flow"], ["/ui/flow?to=none", "Flow"],
     ["/ui/performance", "Performance"], ["/ui/performance/seen/web", "/seen/web"], ["/ui/performance/seen/web?view=table", "/seen/web"], ["/ui/performance/none", "/none"],
-    ["/ui/data", "Data"],
+    ["/ui/data", "Data"], ["/ui/volumes", "Volumes"],
     ["/ui/none", "There is no such page"], ["/ui/apps", "Apps", async (page) => page.keyboard.press("Control+k")],
   ];
   const found = [];

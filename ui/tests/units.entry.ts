@@ -8,6 +8,7 @@ export { parsePairs, printPairs } from "../src/lib/dotenv.ts";
 export { applyForm } from "../src/lib/form.ts";
 export { displayStatus, failedApps, isRollback } from "../src/lib/history.ts";
 export { splitArguments } from "../src/lib/shell.ts";
+export { retention, scalingNote } from "../src/lib/volumes.ts";
 export { passes, toggleStatus } from "../src/lib/filter.ts";
 export { longest, parts } from "../src/lib/flow.ts";
 export { sentence, short, span } from "../src/lib/format.ts";

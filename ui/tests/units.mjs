@@ -357,3 +357,12 @@ test("a deployment that a rollback superseded is shown as rolled back", () => {
   assert.deepEqual(["/a", "/b", undefined].map((app) => it.displayStatus(bad, all, app)), ["rolled-back", "superseded", "superseded"]);
   assert.deepEqual([bad, { ...bad, status: "rolled-back" }].map((before) => it.isRollback(next, [before, next])), [false, true]);
 });
+
+test("the retention time is exact, and scaling explains which instances start empty", () => {
+  assert.deepEqual([604_800, 129_600, 60, 90].map(it.retention), ["7 days", "36 hours", "1 minute", "90 seconds"]);
+  assert.match(it.scalingNote(1, 0), /^1 new instance starts with an empty volume/);
+  assert.match(it.scalingNote(3, 1), /^1 new instance reuses an unused volume and its data\. 2 new instances each start with an empty volume/);
+  assert.match(it.scalingNote(1, 0, "/seed"), /starts from the snapshot \/seed\./);
+  assert.doesNotMatch(it.scalingNote(1, 2), /empty/);
+  assert.match(it.scalingNote(-1, 0), /are kept/);
+});

@@ -3932,3 +3932,43 @@ export interface DeployRequest {
   /** The build that it was made by. */
   ci?: Build;
 }
+export interface VolumeList {
+  /** The volumes, sorted by app and then by age. */
+  volumes: StoredVolume[];
+  /** How long the volumes of a removed app are retained. If it is 0, they are destroyed with the app. */
+  retentionSeconds: number;
+}
+export interface StoredVolume {
+  /** Its id. */
+  id: string;
+  /** The app that it belongs or belonged to. */
+  app: string;
+  /** The node that stores it. */
+  node: string;
+  /** Where it is mounted in the container. */
+  paths: string[];
+  /** Its declared size in MiB. */
+  size: Number;
+  /** `in-use`, `unused`, `importing`, `fallback`, `retained` or `destroying`. */
+  status: string;
+  /** The instance that holds it, which may be stopping. */
+  instance?: string;
+  /** Whether that instance is running and passes its health checks. */
+  healthy?: boolean;
+  /** Why it is retained: `app-removed`, `replaced` or `import-failed`. */
+  reason?: string;
+  /** When it was retained. */
+  retainedAt?: string;
+  /** When it is destroyed, unless it is restored before. */
+  expiresAt?: string;
+}
+export interface VolumeRestore {
+  /** The app that has the volumes now. */
+  app: string;
+  /** The restored volumes. */
+  volumes: string[];
+  /** The volumes that they replaced, which are now retained. */
+  replaced: string[];
+  /** The deployment that re-creates the app, if it had been removed. */
+  deploymentId?: string;
+}

@@ -10,3 +10,4 @@ export { PerformancePage } from "./performance/performance.tsx";
 export { FlowPage } from "./releases/flow.tsx";
 export { ReleasePage } from "./releases/release.tsx";
 export { ReleasesPage } from "./releases/releases.tsx";
+export { VolumesPage } from "./volumes/volumes.tsx";

@@ -2,15 +2,17 @@
 // same is typed, done, and followed until its end.
 import { signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { appPath, ask, encodeId } from "../api/client.ts";
 import { ApiError } from "../api/refusal.ts";
 import { type App, type Deployment, active, app, deployments, touch } from "../api/store.ts";
 import type { AppSingle, AppSummary, DeploymentResult, Job, Suggestion, Task } from "../api/types.ts";
+import { destroyVolume, readVolumes, useVolumes, volumesOf } from "../api/volumes.ts";
 import { cli } from "../lib/cli.ts";
 import { discardDraft } from "../lib/drafts.ts";
 import { clock, count, short } from "../lib/format.ts";
 import { go, href } from "../shell/router.ts";
+import { ScalingNote, VolumeFate, hasPersistentVolume } from "./data-loss.tsx";
 import { TextInput } from "./input.tsx";
 import { Cli, Dialog } from "./parts.tsx";
 
@@ -167,6 +169,7 @@ function Scale({ app }: { app: App }) {
       <p aria-live="polite" class="muted">
         {Number.isNaN(to) ? "A whole number, 0 or more." : fewer > 0 ? `${count(fewer, "instance")} will be ended.` : fewer < 0 ? `${count(-fewer, "instance")} will be started.` : "As it is."}
       </p>
+      {hasPersistentVolume(app) && <ScalingNote app={app} added={-fewer} />}
     </Ask>
   );
 }
@@ -212,7 +215,7 @@ export const suspend = (it: App): void => open(() => (
     run={(force) => change("PUT", withForce(appPath(it.id), force), it.id, { instances: 0 })}
   >
     <Hit tasks={it.tasks ?? []} verb="ended" />
-    <p class="muted">Its definition and its versions stay, and it can be had again.</p>
+    <p class="muted">Its definition and its versions stay, and it can be had again.{hasPersistentVolume(it) && " Its volumes and their data are kept."}</p>
   </Ask>
 ));
 
@@ -242,26 +245,40 @@ export const remove = (it: App): void => open(() => <Remove app={it} />);
 
 function Remove({ app }: { app: App }) {
   const [typed, setTyped] = useState("");
-  const volumes = (app.container?.volumes ?? []).filter((it) => it.persistent);
+  const [destroysData, setDestroysData] = useState(false);
+  const { value, error } = useVolumes({ app: app.id });
+  // Volumes that are already retained keep their own expiry, unless the user destroys them.
+  const volumes = volumesOf(app.id, value).filter((it) => destroysData || it.status !== "retained");
+  const isWaiting = !value && hasPersistentVolume(app);
+  // If destroying a volume fails, another attempt must not delete the app again.
+  const deleted = useRef<{ deployment: string | undefined }>(undefined);
   return (
     <Ask
       title={`Delete ${app.id}`}
-      verb="Delete"
+      verb={destroysData ? "Delete and destroy data" : "Delete"}
       danger
-      ready={typed === app.id}
-      line={() => cli.remove(app.id)}
+      ready={typed === app.id && !isWaiting}
+      line={() => cli.remove(app.id, destroysData)}
       run={async (force) => {
-        const deployment = await change("DELETE", withForce(appPath(app.id), force), app.id);
+        deleted.current ??= { deployment: await change("DELETE", withForce(appPath(app.id), force), app.id) };
         discardDraft(app.id);
+        try {
+          if (destroysData) for (const it of volumesOf(app.id, await readVolumes({ app: app.id }))) await destroyVolume(it.id);
+        } catch (caught) {
+          if (!(caught instanceof ApiError)) throw caught;
+          throw new ApiError(caught.status, `The app was deleted, but some of its data was not destroyed: ${caught.message}`);
+        }
         go(href("/apps"));
-        return deployment;
+        return deleted.current.deployment;
       }}
     >
       <Hit tasks={app.tasks ?? []} verb="ended" />
-      <p>
-        The app <strong>{app.id}</strong>{volumes.length === 0 ? <> and its stored versions</> : <>, its stored versions and the data in {volumes.map((it) => it.containerPath).join(", ")} of each instance</>} are gone then.
-        This cannot be undone.
-      </p>
+      <p>This deletes the app <strong>{app.id}</strong> and its stored versions.</p>
+      {isWaiting && <p class={error ? "wrong" : "muted"} aria-busy={!error}>{error ? `Cannot list the app's volumes: ${error.message}` : "Looking for volumes…"}</p>}
+      {value && <VolumeFate volumes={volumes} keptSeconds={destroysData ? 0 : value.retentionSeconds} />}
+      {value && value.retentionSeconds > 0 && volumesOf(app.id, value).length > 0 && (
+        <p><label><input type="checkbox" checked={destroysData} onChange={(event) => setDestroysData(event.currentTarget.checked)} /> Destroy the data now</label></p>
+      )}
       <Typed name={app.id} typed={typed} onTyped={setTyped} />
     </Ask>
   );

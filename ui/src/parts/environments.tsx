@@ -11,6 +11,7 @@ import { clock, count, now, span } from "../lib/format.ts";
 import { usePolled } from "../lib/poll.ts";
 import { appHref, go, href } from "../shell/router.ts";
 import { Ask, Typed, open } from "./actions.tsx";
+import { DestroyedVolumes } from "./data-loss.tsx";
 import { TextInput } from "./input.tsx";
 
 /** So long a preview is there where nobody says otherwise. */
@@ -199,6 +200,7 @@ function End({ of: it }: { of: Environment }) {
         <ul>{it.apps.map(({ id, addresses }) => <li key={id}>{id}, {count(addresses.length, "instance")}</li>)}</ul>
       </div>
       <p>So are the data in their volumes, and the secrets, locks and run policies of <strong>{it.path}</strong>. This cannot be undone.</p>
+      <DestroyedVolumes filter={{ app: it.path }} />
       <Typed name={it.path} typed={typed} onTyped={setTyped} />
     </Ask>
   );

@@ -9,6 +9,7 @@ import { definition, differences } from "../lib/diff.ts";
 import { clock, count, short } from "../lib/format.ts";
 import { usePolled } from "../lib/poll.ts";
 import { Ask, done, open } from "./actions.tsx";
+import { VolumesOfDeleted } from "./data-loss.tsx";
 import { TextInput } from "./input.tsx";
 import { Act, Differences } from "./parts.tsx";
 
@@ -97,10 +98,11 @@ function RollBackDeployment({ of }: { of: Deployment }) {
       {!isRunning && <p role="alert"><strong>This deployment has ended.</strong> You can roll back each app on its Versions tab.</p>}
       <p>This ends the deployment and undoes its changes to {count(of.changes.length, "app")}.</p>
       {created.length > 0 && <div class="hit"><p>The apps that it created are deleted: {created.join(", ")}.</p></div>}
+      {created.length > 0 && <VolumesOfDeleted apps={created} />}
       {restored.slice(0, DIFFS_MAX).map((it) => (
         <div key={it.app}>
           <h3>{it.app}</h3>
-          {it.to ? <Restored app={it.app} version={it.from!} keepsInstances={false} /> : <p>The app is not deleted.</p>}
+          {it.to ? <Restored app={it.app} version={it.from!} keepsInstances={false} /> : <p>The deletion is undone.</p>}
         </div>
       ))}
       {restored.length > DIFFS_MAX && <p>Also rolled back: {restored.slice(DIFFS_MAX).map((it) => it.app).join(", ")}.</p>}

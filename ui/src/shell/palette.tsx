@@ -28,7 +28,7 @@ function entries(): Entry[] {
   const here = path.peek();
   const current = here.startsWith("/app/") ? summary(decodeURIComponent(here.slice(4)))?.peek() : undefined;
   const lines: Record<string, string> = {
-    Apps: cli.apps(), Deployments: cli.deployments(), Releases: cli.releases(), Waiting: cli.queue(), Nodes: cli.nodes(), Environments: cli.environments(), Locks: cli.locks(), Secrets: cli.secrets(), Events: cli.events(), About: cli.version(),
+    Apps: cli.apps(), Deployments: cli.deployments(), Releases: cli.releases(), Waiting: cli.queue(), Nodes: cli.nodes(), Volumes: cli.volumes(), Environments: cli.environments(), Locks: cli.locks(), Secrets: cli.secrets(), Events: cli.events(), About: cli.version(),
   };
   const all = ids.value.flatMap((id) => summary(id)?.peek() ?? []);
   const acts = may("deployer");

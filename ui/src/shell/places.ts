@@ -7,6 +7,7 @@ export const PLACES = [
   { name: "Releases", page: "/releases", key: "r", of: ["/releases", "/release/", "/flow", "/performance", "/performance/"] },
   { name: "Waiting", page: "/waiting", key: "w", of: ["/waiting"] },
   { name: "Nodes", page: "/nodes", key: "n", of: ["/nodes", "/node/"] },
+  { name: "Volumes", page: "/volumes", key: "v", of: ["/volumes"] },
   { name: "Environments", page: "/environments", key: "p", of: ["/environments", "/environment/", "/data"] },
   { name: "Locks", page: "/locks", key: "l", of: ["/locks"] },
   { name: "Secrets", page: "/secrets", key: "s", of: ["/secrets"] },

@@ -39,6 +39,7 @@ const AppPerformancePage = later("Performance", () => together().then((it) => it
 const EnvironmentsPage = later("Environments", () => together().then((it) => it.EnvironmentsPage));
 const EnvironmentPage = later("Environment", () => together().then((it) => it.EnvironmentPage));
 const DataPage = later("Data", () => together().then((it) => it.DataPage));
+const VolumesPage = later("Volumes", () => together().then((it) => it.VolumesPage));
 
 export function Shell() {
   useKeys();
@@ -116,6 +117,7 @@ function Page() {
   if (here === "/environments") return <EnvironmentsPage />;
   if (here.startsWith("/environment/")) return <EnvironmentPage path={decodeURIComponent(here.slice("/environment".length))} />;
   if (here === "/data") return <DataPage />;
+  if (here === "/volumes") return <VolumesPage />;
   if (here === "/locks") return <LocksPage />;
   if (here === "/secrets") return <SecretsPage />;
   if (here === "/events") return <EventsPage />;

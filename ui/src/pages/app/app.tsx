@@ -12,6 +12,7 @@ import { Act, Empty, Heading, StatusChip, showCurrent } from "../../parts/parts.
 import { Inside } from "../../parts/environments.tsx";
 import { later } from "../../parts/later.tsx";
 import { Held, lock } from "../../parts/locks.tsx";
+import { AppVolumes } from "../../parts/volumes.tsx";
 import { appHref, href, parameter } from "../../shell/router.ts";
 import { isAtRest } from "../../status.ts";
 import { AppDeployments } from "./history.tsx";
@@ -117,6 +118,7 @@ function Missing({ id, error }: { id: string; error: ApiError | undefined }) {
           <p><a href={href("/apps")}>All apps</a> · <a href={href("/events", { filter: id })}>What happened to it</a></p>
         </Empty>
       ) : <p role="alert">{error.message}</p>}
+      {error?.status === 404 && <AppVolumes id={id} />}
     </>
   );
 }

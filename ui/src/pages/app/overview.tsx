@@ -10,6 +10,7 @@ import { Act, Card, Cli, Copy } from "../../parts/parts.tsx";
 import { Reasons } from "../../parts/reasons.tsx";
 import { DeploymentActions } from "../../parts/rollback.tsx";
 import { Steps } from "../../parts/steps.tsx";
+import { AppVolumes } from "../../parts/volumes.tsx";
 import { appHref, href } from "../../shell/router.ts";
 import { isAtRest } from "../../status.ts";
 import type { Part } from "./app.tsx";
@@ -35,6 +36,7 @@ export function Overview({ app, why, how }: Part) {
           actions={<a href={appHref(app.id, "instances")}>All instances</a>}>
           <Cards app={app} />
         </Card>}
+        <AppVolumes id={app.id} app={app} />
       </div>
       <div class="col">
         {deployment && (

@@ -60,7 +60,7 @@ const Taken = ({ all }: { all: DataSnapshot[] }) => (
         </table>
       </Scroll>
     </div>
-    <p class="muted">APP is the one that begins anew. What it has now is destroyed: the command asks first.</p>
+    <p class="muted">The command replaces the data of APP, and asks first. After a successful import, the previous <a href={href("/volumes")}>volume</a> is retained.</p>
     <Cli line={cli.data()} />
   </>
 );

@@ -5,7 +5,8 @@ import type { Drain, Node } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
 import { count } from "../../lib/format.ts";
 import { usePolled } from "../../lib/poll.ts";
-import { Ask, open } from "../../parts/actions.tsx";
+import { Ask, Typed, open } from "../../parts/actions.tsx";
+import { DestroyedVolumes } from "../../parts/data-loss.tsx";
 import { TextInput } from "../../parts/input.tsx";
 import { Act, Card, Empty, Scroll } from "../../parts/parts.tsx";
 import { appHref, go, href } from "../../shell/router.ts";
@@ -28,11 +29,19 @@ const uncordon = ({ name }: Node): void => open(() => (
   </Ask>
 ));
 
-const forget = ({ name }: Node): void => open(() => (
-  <Ask title={`Forget ${name}`} verb="Forget" danger line={() => `ekiden node forget ${name}`} run={async () => void (await ask("DELETE", path(name)), go(href("/nodes")))}>
-    <p>For a machine that never comes back. Its agent is let in no more; a new one of that name has to be invited.</p>
-  </Ask>
-));
+const forget = ({ name }: Node): void => open(() => <Forget name={name} />);
+
+function Forget({ name }: { name: string }) {
+  const [typed, setTyped] = useState("");
+  return (
+    <Ask title={`Forget ${name}`} verb="Forget" danger ready={typed === name} line={() => `ekiden node forget ${name}`} run={async () => void (await ask("DELETE", path(name)), go(href("/nodes")))}>
+      <p>For a machine that never comes back. Its agent is let in no more; a new one of that name has to be invited.</p>
+      <p>Any persistent volumes on it are lost, and their apps start elsewhere with empty ones.</p>
+      <DestroyedVolumes filter={{ node: name }} />
+      <Typed name={name} typed={typed} onTyped={setTyped} />
+    </Ask>
+  );
+}
 
 /** Nodes that are silent together are lost indeed. */
 export const force = (names: string[]): void => open(() => (
