@@ -199,6 +199,9 @@ browserTest("a dialog keeps what was typed, and allows a base migration only whe
   assert.ok(!("allowBaseMigration" in await submit()));
   await dialog.getByLabel("Allow the release command to run against the base's database").check();
   assert.equal((await submit()).allowBaseMigration, true);
+  await dialog.getByLabel("Skip the release command").check();
+  const { allowBaseMigration, skipRelease } = await submit();
+  assert.deepEqual([allowBaseMigration, skipRelease], [undefined, true]);
 });
 
 /** A change that never becomes healthy. */
@@ -257,6 +260,9 @@ browserTest("an earlier version and a deployment of several apps are rolled back
   await page.getByRole("note").getByText(/^Pinned/).waitFor();
   const { env, mem } = await stored("/many/a");
   assert.deepEqual([env, mem], [{ V: "1" }, 16]);
+  await tab(page, "Deployments");
+  await page.locator("tbody tr").nth(0).filter({ hasText: "roll back /many/a" }).waitFor();
+  await page.locator("tbody tr").nth(1).filter({ hasText: "rolled back" }).waitFor();
 
   // After two bad versions in a row, the rollback skips both.
   await request("PUT", "/v2/apps/many/b", stuck);
@@ -266,6 +272,18 @@ browserTest("an earlier version and a deployment of several apps are rolled back
   await button(dialog, "Roll back").click();
   await page.getByRole("note").getByText(/^Pinned/).waitFor();
   assert.equal((await stored("/many/b")).mem, 16);
+});
+
+browserTest("a deployment that waits for its release command is rolled back with one confirmation", async (page, dialog) => {
+  await deploy(app("/migrated/web", { labels: { EKIDEN_MIN_LIVE: "0", EKIDEN_RELEASE_COMMAND: "trap exit TERM; sleep ${DELAY:-0} & wait" } }));
+  await request("PUT", "/v2/apps/migrated/web", { env: { DELAY: "999" } });
+  await page.goto(`${BASE}/ui/app/migrated/web`);
+  await button(page, "Roll back").click();
+  await button(dialog, "Roll back").click();
+  await page.locator(".deed", { hasText: /^Roll back .*: succeeded/ }).waitFor();
+  assert.equal((await stored("/migrated/web")).env?.DELAY, undefined);
+  const { locks } = await request("GET", "/v3/locks");
+  assert.deepEqual(locks.map((it) => it.path).filter((it) => it.startsWith("/migrated/")), ["/migrated/web"]);
 });
 
 browserTest("the job that failed a deployment is marked and comes first", async (page) => {

@@ -1717,6 +1717,8 @@ export interface Deployment2 {
   deadlineSeconds?: number;
   /** Whether it is rolled back when it has failed. */
   rollback: boolean;
+  /** Whether it restores earlier definitions; omitted if not. */
+  isRollback?: boolean;
   /** Who asked. */
   requestedBy: Asker;
   /** Why. */
@@ -2297,6 +2299,8 @@ export interface Deployed {
   deadlineSeconds?: number;
   /** Whether it is rolled back when it has failed. */
   rollback: boolean;
+  /** Whether it restores earlier definitions; omitted if not. */
+  isRollback?: boolean;
   /** Who asked. */
   requestedBy: Asker;
   /** Why. */
@@ -2477,6 +2481,18 @@ export interface Rollback {
   deploymentId: string;
   /** The pin. */
   lock?: Lock | null;
+  /** For a group: the apps that are rolled back. `to` is then the newest of their versions. */
+  apps?: RolledBackApp[];
+  /** For a group: the apps that stay as they are because they have no earlier version to return to. */
+  kept?: string[];
+}
+
+/** An app that the rollback of its group restores. */
+export interface RolledBackApp {
+  /** The app's id. */
+  id: string;
+  /** The version whose definition the app has again. */
+  to: string;
 }
 
 /** Body of `POST /v3/apps/{id}/rollback`. */
@@ -2781,6 +2797,10 @@ export interface EnvironmentRequest {
   full?: boolean;
   /** Whether deployments that hold one of the apps are superseded; it is 409 otherwise. */
   force?: boolean;
+  /** Run the copies' release commands even if they could migrate a database of the base; such a request is 422 otherwise. */
+  allowBaseMigration?: boolean;
+  /** Copy the apps without their release commands. Takes precedence over `allowBaseMigration`. */
+  skipRelease?: boolean;
   /** The apps that are copied, by their ids in the base, such as `pay/api`. Those that are there already and are not named stay as they are. */
   apps?: Record<string, CopyRequest>;
 }
@@ -2937,6 +2957,94 @@ export interface DataRequest {
   keep?: number;
 }
 
+/** The latest import of an app. */
+export interface Import {
+  /** Its id. */
+  id: string;
+  /** The app. */
+  app: string;
+  /** The snapshot that it loads. Absent if the app gets empty volumes. */
+  snapshot?: string;
+  /** `running`, `succeeded`, `failed` or `cancelled`. */
+  status: string;
+  /** What a running import is doing. */
+  progress?: string;
+  /** Whether the import waits because the app is stopped, or is a job that is not running. */
+  waitsForStart?: boolean;
+  /** Why it failed. */
+  error?: string;
+  /** When it started. */
+  startedAt: string;
+  /** The volumes that the app used before. */
+  previousVolumes: string[];
+}
+
+/** Body of `POST /v3/imports/{id}`. Set exactly one field. */
+export interface ImportRequest {
+  /** The snapshot to load: `/staging-db` for the latest, or `/staging-db@2026-12-24T13:05:00.000Z`. */
+  snapshot?: string;
+  /** Load the snapshot that was last imported, or else the one that the app's definition names. */
+  reset?: boolean;
+  /** Give the app empty volumes. */
+  empty?: boolean;
+}
+
+/** Response of `GET /v3/volumes`. */
+export interface VolumeList {
+  /** The volumes, sorted by app and then by age. */
+  volumes: StoredVolume[];
+  /** How long the volumes of a removed app are retained. If it is 0, they are destroyed with the app. */
+  retentionSeconds: number;
+}
+
+/** The persistent data of one instance. */
+export interface StoredVolume {
+  /** Its id. */
+  id: string;
+  /** The app that it belongs or belonged to. */
+  app: string;
+  /** The node that stores it. */
+  node: string;
+  /** Where it is mounted in the container. */
+  paths: string[];
+  /** Its declared size in MiB. */
+  size: Number;
+  /** `in-use`, `unused`, `importing`, `fallback`, `retained` or `destroying`. */
+  status: string;
+  /** The instance that holds it, which may be stopping. */
+  instance?: string;
+  /** Whether that instance is running and passes its health checks. */
+  healthy?: boolean;
+  /** Why it is retained: `app-removed`, `replaced` or `import-failed`. */
+  reason?: string;
+  /** When it was retained. */
+  retainedAt?: string;
+  /** When it is destroyed, unless it is restored before. */
+  expiresAt?: string;
+}
+
+/** Response of `POST /v3/volumes/restore`. */
+export interface VolumeRestore {
+  /** The app that has the volumes now. */
+  app: string;
+  /** The restored volumes. */
+  volumes: string[];
+  /** The volumes that they replaced, which are now retained. */
+  replaced: string[];
+  /** The deployment that re-creates the app, if it had been removed. */
+  deploymentId?: string;
+}
+
+/** Body of `POST /v3/volumes/restore`. */
+export interface VolumeRestoreRequest {
+  /** The ids of retained or unused volumes. */
+  volumes: string[];
+  /** The app that gets them. The default is the app that they belonged to. */
+  app?: string;
+  /** The app's current volumes that they replace. Needed only if there is more than one possibility. */
+  replace?: string[];
+}
+
 /** Answer of `GET /v3/releases`. */
 export interface ReleaseList {
   /** The releases, the newest first, without their contents. */
@@ -3075,6 +3183,10 @@ export interface LoggedLine {
   stream: string;
   /** The line, without its end. */
   text: string;
+  /** With `exact=true`: a chunk of a job's output in Base64, in place of `text`. */
+  data?: string;
+  /** With `exact=true`: whether this is the instance's last chunk. */
+  last?: boolean;
 }
 
 /** The data of an event of `GET /v3/logs`. */
@@ -3931,44 +4043,4 @@ export interface DeployRequest {
   git?: Commit;
   /** The build that it was made by. */
   ci?: Build;
-}
-export interface VolumeList {
-  /** The volumes, sorted by app and then by age. */
-  volumes: StoredVolume[];
-  /** How long the volumes of a removed app are retained. If it is 0, they are destroyed with the app. */
-  retentionSeconds: number;
-}
-export interface StoredVolume {
-  /** Its id. */
-  id: string;
-  /** The app that it belongs or belonged to. */
-  app: string;
-  /** The node that stores it. */
-  node: string;
-  /** Where it is mounted in the container. */
-  paths: string[];
-  /** Its declared size in MiB. */
-  size: Number;
-  /** `in-use`, `unused`, `importing`, `fallback`, `retained` or `destroying`. */
-  status: string;
-  /** The instance that holds it, which may be stopping. */
-  instance?: string;
-  /** Whether that instance is running and passes its health checks. */
-  healthy?: boolean;
-  /** Why it is retained: `app-removed`, `replaced` or `import-failed`. */
-  reason?: string;
-  /** When it was retained. */
-  retainedAt?: string;
-  /** When it is destroyed, unless it is restored before. */
-  expiresAt?: string;
-}
-export interface VolumeRestore {
-  /** The app that has the volumes now. */
-  app: string;
-  /** The restored volumes. */
-  volumes: string[];
-  /** The volumes that they replaced, which are now retained. */
-  replaced: string[];
-  /** The deployment that re-creates the app, if it had been removed. */
-  deploymentId?: string;
 }

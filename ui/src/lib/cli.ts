@@ -21,9 +21,7 @@ const images = ({ apps = {}, full }: EnvironmentRequest): string[] => {
   return given.length > 0 || full ? given : ["APP=IMAGE"];
 };
 
-export type PreviewRequest = EnvironmentRequest & { allowBaseMigration?: boolean };
-
-const baseMigration = (wish: PreviewRequest): string | false => !!wish.allowBaseMigration && "--allow-base-migration";
+const releaseFlag = (wish: EnvironmentRequest): string | false => (wish.skipRelease ? "--skip-release" : !!wish.allowBaseMigration && "--allow-base-migration");
 
 export const cli = {
   apps: () => line("app list"),
@@ -48,12 +46,12 @@ export const cli = {
   end: (path: string) => line("env remove", word(path)),
   extend: (path: string, ttl: string) => line("preview extend", ...called(path), `--ttl ${word(ttl)}`),
   rest: (path: string, sleeps: boolean, force = false) => line(`preview ${sleeps ? "sleep" : "wake"}`, ...called(path), forced(force)),
-  swap: (path: string, wish: EnvironmentRequest, force = false) => line("preview swap", ...called(path), ...images(wish), baseMigration(wish), forced(force)),
+  swap: (path: string, wish: EnvironmentRequest, force = false) => line("preview swap", ...called(path), ...images(wish), releaseFlag(wish), forced(force)),
   preview: (path: string, wish: EnvironmentRequest, force = false) => {
     const [[name, group], { base, full, ttl, link }] = [called(path), wish];
     return line(
       "preview up", /^\d+$/.test(name) ? `--pr ${name}` : `--name ${name || "NAME"}`, group, `--base ${word(base || "GROUP")}`, ...images(wish).map((it) => `--set ${it}`),
-      !!full && "--full", `--ttl ${word(ttl ?? "")}`, !!link && `--link ${word(link)}`, baseMigration(wish), forced(force),
+      !!full && "--full", `--ttl ${word(ttl ?? "")}`, !!link && `--link ${word(link)}`, releaseFlag(wish), forced(force),
     );
   },
   data: () => line("data list"),

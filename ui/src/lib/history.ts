@@ -1,7 +1,5 @@
 // Interprets deployment records: which ones are rollbacks, and which apps made one fail.
-import type { Change, Deployment2 } from "../api/types.ts";
-
-type Deployment = Deployment2 & { isRollback?: boolean };
+import type { Change, Deployment2 as Deployment } from "../api/types.ts";
 
 /** Whether the deployment restores an earlier definition. */
 export const isRollback = (it: Deployment, all: Deployment[]): boolean =>

@@ -5,7 +5,7 @@ import { environments, readEnvironments } from "../api/environments.ts";
 import { session } from "../api/session.ts";
 import { ids, summary } from "../api/store.ts";
 import type { CopyRequest, Deployed, Environment, EnvironmentRequest } from "../api/types.ts";
-import { type PreviewRequest, cli } from "../lib/cli.ts";
+import { cli } from "../lib/cli.ts";
 import { below, original, pathOf } from "../lib/environments.ts";
 import { clock, count, now, span } from "../lib/format.ts";
 import { usePolled } from "../lib/poll.ts";
@@ -80,9 +80,15 @@ function Copies({ base, of, onCopies }: { base: string; of: Copy[]; onCopies: (i
   );
 }
 
-const BaseMigration = ({ isAllowed, onChange }: { isAllowed: boolean; onChange: (isAllowed: boolean) => void }) => (
-  <p><label><input type="checkbox" checked={isAllowed} onChange={(event) => onChange(event.currentTarget.checked)} /> Allow the release command to run against the base's database</label></p>
-);
+/** At most one of the two is set. */
+type ReleaseChoice = Pick<EnvironmentRequest, "allowBaseMigration" | "skipRelease">;
+
+function ReleaseOptions({ choice, onChoice }: { choice: ReleaseChoice; onChoice: (choice: ReleaseChoice) => void }) {
+  const option = (name: keyof ReleaseChoice, label: string) => (
+    <p><label><input type="checkbox" checked={choice[name] === true} onChange={(event) => onChoice(event.currentTarget.checked ? { [name]: true } : {})} /> {label}</label></p>
+  );
+  return <>{option("skipRelease", "Skip the release command")}{option("allowBaseMigration", "Allow the release command to run against the base's database")}</>;
+}
 
 /** Runs changed apps beside all others of a base. */
 export const preview = (): void => open(() => <Make />);
@@ -92,12 +98,12 @@ function Make() {
   const [base, setBase] = useState(environments.peek()?.find((it) => it.base)?.base ?? "");
   const [copies, setCopies] = useState<Copy[]>([{ app: "", image: "" }]);
   const [full, setFull] = useState(false);
-  const [allowBaseMigration, setAllowBaseMigration] = useState(false);
+  const [release, setRelease] = useState<ReleaseChoice>({});
   const [ttl, setTtl] = useState(LASTS);
   const [link, setLink] = useState("");
   const list = useId();
   const path = pathOf(name, session.value?.scope);
-  const wish: PreviewRequest = { base, ttl, apps: apps(copies), ...(full && { full }), ...(link && { link }), ...(allowBaseMigration && { allowBaseMigration }) };
+  const wish: EnvironmentRequest = { base, ttl, apps: apps(copies), ...(full && { full }), ...(link && { link }), ...release };
   const groups = new Set(ids.value.flatMap((id) => id.split("/").slice(1, -1).map((_, n, all) => `/${all.slice(0, n + 1).join("/")}`)));
   return (
     <Ask
@@ -119,7 +125,7 @@ function Make() {
       <datalist id={list}>{[...groups].map((it) => <option key={it} value={it} />)}</datalist>
       <Copies base={base} of={copies} onCopies={setCopies} />
       <p><label><input type="checkbox" checked={full} onChange={(event) => setFull(event.currentTarget.checked)} /> Copy all others of the base as well</label></p>
-      <BaseMigration isAllowed={allowBaseMigration} onChange={setAllowBaseMigration} />
+      <ReleaseOptions choice={release} onChoice={setRelease} />
       <div class="form">
         <label class="field-label">It ends after <TextInput name="ttl" value={ttl} onValue={setTtl} /></label>
         <label class="field-label">Where to read more <TextInput name="link" inputMode="url" placeholder="https://…" value={link} onValue={setLink} /></label>
@@ -133,8 +139,8 @@ export const swap = (of: Environment, app = "", image = ""): void => open(() => 
 
 function Swap({ of: { path, base = "" }, first }: { of: Environment; first: Copy }) {
   const [copies, setCopies] = useState([first]);
-  const [allowBaseMigration, setAllowBaseMigration] = useState(false);
-  const wish: PreviewRequest = { apps: apps(copies), ...(allowBaseMigration && { allowBaseMigration }) };
+  const [release, setRelease] = useState<ReleaseChoice>({});
+  const wish: EnvironmentRequest = { apps: apps(copies), ...release };
   return (
     <Ask
       title={first.app ? `Swap the image of ${path}/${first.app}` : `Add apps to ${path}`}
@@ -145,7 +151,7 @@ function Swap({ of: { path, base = "" }, first }: { of: Environment; first: Copy
     >
       <p>Each is copied anew from <code>{base}</code> as that is now, and gets this image.</p>
       <Copies base={base} of={copies} onCopies={setCopies} />
-      <BaseMigration isAllowed={allowBaseMigration} onChange={setAllowBaseMigration} />
+      <ReleaseOptions choice={release} onChoice={setRelease} />
     </Ask>
   );
 }

@@ -21,7 +21,7 @@ export const rollBackApp = (app: string, version: string): void => open(() => <R
 
 /** The actions of a running deployment. They are the same wherever it is shown. */
 export function DeploymentActions({ of, size = "" }: { of: Deployment; size?: string }) {
-  const [only] = of.changes.length === 1 ? of.changes : [];
+  const only = onlyChange(of);
   const rollBack = async (): Promise<void> => {
     if (!only?.from || only.from === only.to || !isRedefined(only)) return open(() => <RollBackDeployment of={of} />);
     // The app's dialog also works if the deployment fails before the user confirms.
@@ -41,6 +41,18 @@ async function lastGoodVersion(app: string, limit: string): Promise<string> {
   return list?.versions.find((it) => it.version <= limit && it.status === "succeeded")?.version ?? limit;
 }
 
+/** The changes without those of release jobs, which the server keeps in step with their apps. */
+function userChanges({ changes }: Deployment): Change[] {
+  const jobs = new Set(changes.map((it) => `${it.app}-release`));
+  return changes.filter((it) => !jobs.has(it.app) || !summary(it.app)?.peek().job);
+}
+
+/** The change of a deployment that changes a single app. */
+function onlyChange(of: Deployment): Change | undefined {
+  const changes = userChanges(of);
+  return changes.length === 1 ? changes[0] : undefined;
+}
+
 /** Whether the change does more than scale the app. */
 const isRedefined = (it: Change): boolean => !!it.from && !!it.to && (it.action === "replace" || summary(it.app)?.peek().configuredAt === it.to);
 
@@ -52,7 +64,7 @@ interface Pin {
 function RollBackApp({ app, version }: { app: string; version: string }) {
   const [pin, setPin] = useState<Pin>({ isOn: true, reason: "" });
   const running = active.value.get(summary(app)?.value.deployment ?? "");
-  const [only] = running?.changes.length === 1 ? running.changes : [];
+  const only = running && onlyChange(running);
   // Undoing the deployment itself records it as rolled back, and keeps the instances that it has not replaced yet.
   const undone = only?.from === version && only.to !== version && isRedefined(only) ? running : undefined;
   const restore = async (force: boolean): Promise<string> => {
@@ -76,7 +88,7 @@ function RollBackApp({ app, version }: { app: string; version: string }) {
       line={(force) => (undone ? undoLine(undone, pin.isOn ? [app] : [], pin.reason) : cli.rollback(app, version, pin.isOn, pin.reason, force || running !== undefined))}>
       <p>
         This restores the version of {clock(version)}{undone ? "" : " and keeps the current number of instances"}.
-        {running && ` It ${running.changes.length > 1 ? "takes this app out of" : "ends"} the deployment in progress.`}
+        {running && ` It ${only ? "ends" : "takes this app out of"} the deployment in progress.`}
       </p>
       <Restored app={app} version={version} keepsInstances={!undone} />
       <PinFields pin={pin} onPin={setPin} what="the app" />
@@ -86,8 +98,7 @@ function RollBackApp({ app, version }: { app: string; version: string }) {
 
 function RollBackDeployment({ of }: { of: Deployment }) {
   const [pin, setPin] = useState<Pin>({ isOn: true, reason: "" });
-  // The server maintains release jobs, so they are not pinned.
-  const [pinnable] = useState(() => of.changes.filter((it) => isRedefined(it) && !of.changes.some((other) => it.app === `${other.app}-release`)).map((it) => it.app));
+  const [pinnable] = useState(() => userChanges(of).filter(isRedefined).map((it) => it.app));
   const pinned = pin.isOn ? pinnable : [];
   const isRunning = active.value.has(of.id);
   const created = of.changes.filter((it) => !it.from).map((it) => it.app);

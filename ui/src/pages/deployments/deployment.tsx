@@ -32,8 +32,10 @@ function FailureCard({ app, isCause, evidence, reason }: { app: string; isCause?
 
 export function DeploymentPage({ id }: { id: string }) {
   const isActive = active.value.has(id);
-  const { value, error } = usePolled(`${id} ${isActive}`, () => ask<Deployment>("GET", `/v3/deployments/${encodeURIComponent(id)}`), isActive);
-  const it = value ?? deployments.value.find((known) => known.id === id);
+  const streamed = deployments.value.find((known) => known.id === id);
+  // The deployment can end between the first request and the first message of the stream.
+  const { value, error } = usePolled(`${id} ${streamed?.status}`, () => ask<Deployment>("GET", `/v3/deployments/${encodeURIComponent(id)}`), isActive);
+  const it = value ?? streamed;
   if (!it) {
     return (
       <>
