@@ -449,6 +449,7 @@ mod tests {
                     service_ports: Some(_),
                     unique_services: Some(_),
                     wait_for_consul: Some(_),
+                    volume_retention: Some(_),
                 },
             event_callbacks: Some(_),
             hosts: Some(_),

@@ -51,6 +51,9 @@ pub(crate) struct SettingsArgs {
     /// Let updates wait until Consul was told of new instances [default: true]
     #[arg(long, env = "EKIDEN_WAIT_FOR_CONSUL", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
     pub(crate) wait_for_consul: Option<bool>,
+    /// Keep the volumes of removed apps and replaced volumes for this time; 0s destroys them immediately [default: 7d]
+    #[arg(long, env = "EKIDEN_VOLUME_RETENTION", value_name = "TIME")]
+    pub(crate) volume_retention: Option<String>,
 }
 
 impl SettingsArgs {
@@ -70,6 +73,7 @@ impl SettingsArgs {
             service_ports: self.service_ports.or(file.service_ports),
             unique_services: self.unique_services.or(file.unique_services),
             wait_for_consul: self.wait_for_consul.or(file.wait_for_consul),
+            volume_retention: self.volume_retention.or(file.volume_retention),
         }
     }
 
@@ -83,6 +87,7 @@ impl SettingsArgs {
             ms("settings.deployment_deadline", self.deployment_deadline, defaults.deployment_deadline_ms);
         let min_live_ms = ms("settings.min_live", self.min_live, defaults.min_live_ms);
         let launch_timeout_ms = ms("settings.launch_timeout", self.launch_timeout, defaults.launch_timeout_ms);
+        let volume_retention_ms = ms("settings.volume_retention", self.volume_retention, defaults.volume_retention_ms);
         let max_deployments = self.max_deployments.unwrap_or(defaults.max_deployments);
         if max_deployments == 0 {
             wrong.add("settings.max_deployments", "must be at least 1, or nothing could be deployed");
@@ -113,7 +118,7 @@ impl SettingsArgs {
             service_ports,
             unique_services: self.unique_services.unwrap_or(defaults.unique_services),
             wait_for_consul: self.wait_for_consul.unwrap_or(defaults.wait_for_consul),
-            volume_retention_ms: defaults.volume_retention_ms,
+            volume_retention_ms,
             // Set beside these.
             node_loss_after_ms: defaults.node_loss_after_ms,
         }
