@@ -3,6 +3,7 @@
 //! Commits are read as [Conventional Commits](https://www.conventionalcommits.org/en/v1.0.0/) where they are such; others
 //! count as small changes.
 
+use perf::report::escape_markdown;
 use std::fmt::Write as _;
 
 /// A commit, as far as a release is concerned.
@@ -88,20 +89,31 @@ pub(crate) fn notes(name: &str, commits: &[Commit]) -> String {
         let known = PARTS.iter().position(|part| part.1.contains(&it.kind));
         if it.breaks { 0 } else { known.unwrap_or(PARTS.len()) }
     };
-    let mut notes = format!("# {name}\n");
+    let mut notes = format!("# {}\n", escape_markdown(name));
     for n in 0..=PARTS.len() {
         let mut there = read.iter().filter(|it| part_of(&it.1) == n).peekable();
         if there.peek().is_some() {
             let _ = write!(notes, "\n## {}\n\n", PARTS.get(n).map_or("Also", |it| it.0));
         }
         for (commit, it) in there {
-            let _ = writeln!(notes, "- {} ({})", it.text, &commit.sha[..commit.sha.len().min(8)]);
+            let _ = writeln!(notes, "- {} ({})", list_item(&it.text), &commit.sha[..commit.sha.len().min(8)]);
         }
     }
     if commits.is_empty() {
         notes += "\nNothing has changed.\n";
     }
     notes
+}
+
+/// Escapes the text of a list item, including a start that Markdown would read as a nested list or a code block.
+fn list_item(text: &str) -> String {
+    let mut text = escape_markdown(text).trim_start().to_owned();
+    let digits = text.bytes().take_while(u8::is_ascii_digit).count();
+    let markers = if digits == 0 { ['-', '+'] } else { ['.', ')'] };
+    if text[digits..].strip_prefix(markers).is_some_and(|rest| rest.is_empty() || rest.starts_with(' ')) {
+        text.insert(digits, '\\');
+    }
+    text
 }
 
 #[cfg(test)]
@@ -131,6 +143,22 @@ mod tests {
     }
 
     #[test]
+    fn commit_subjects_stay_text_in_markdown() {
+        for (subject, expected) in [
+            ("feat: a Vec<String> for __init__ <!-- soon", r"a Vec\<String\> for \_\_init\_\_ \<!-- soon"),
+            ("fix(*): [a](b) `c` &lt; $x$", r"\*: \[a\](b) \`c\` \&lt; \$x\$"),
+            ("fix: # heading", r"\# heading"),
+            ("fix:      - item", r"\- item"),
+            ("12. item", r"12\. item"),
+            ("1.2 is\tout", "1.2 is out"),
+        ] {
+            let notes = notes("1.0_rc_1", &[commit("abc", subject, "")]);
+            assert!(notes.starts_with("# 1.0\\_rc\\_1\n"), "{notes}");
+            assert!(notes.ends_with(&format!("\n- {expected} (abc)\n")), "{notes}");
+        }
+    }
+
+    #[test]
     fn notes_say_first_what_matters_to_others() {
         let commits = [
             commit("1111111111", "fix(api): rounding", ""),
@@ -155,7 +183,7 @@ mod tests {
 
 ## Also
 
-- Merge pull request #7 (22222222)
+- Merge pull request \\#7 (22222222)
 ";
         assert_eq!(notes("1.4.0", &commits), expect);
         assert_eq!(notes("1.4.1", &[]), "# 1.4.1\n\nNothing has changed.\n");

@@ -113,12 +113,19 @@ fn yaml(value: &Value) -> Result<String> {
     text.map_err(|err| Error::new(Kind::Unexpected, format!("cannot print the result as YAML: {err}")))
 }
 
-/// Values as a line of CSV (RFC 4180).
+/// Values as a line of CSV (RFC 4180). A value that a spreadsheet would run as a formula gets a leading apostrophe.
 pub(crate) fn csv<'a>(values: impl Iterator<Item = &'a str>) -> String {
-    let quoted = |it: &str| {
-        if it.contains(['"', ',', '\n', '\r']) { format!("\"{}\"", it.replace('"', "\"\"")) } else { it.to_owned() }
+    let cell = |value: &str| {
+        let text = if is_formula(value) { format!("'{value}") } else { value.to_owned() };
+        if text.contains(['"', ',', '\n', '\r']) { format!("\"{}\"", text.replace('"', "\"\"")) } else { text }
     };
-    values.map(quoted).collect::<Vec<_>>().join(",") + "\n"
+    values.map(cell).collect::<Vec<_>>().join(",") + "\n"
+}
+
+/// Signed numbers and the `-` that marks an empty cell are not formulas.
+fn is_formula(value: &str) -> bool {
+    let is_number = value.parse::<f64>().is_ok_and(f64::is_finite);
+    value.trim_start().starts_with(['=', '+', '-', '@']) && value != "-" && !is_number
 }
 
 /// Reads a form, and tells shells which there are.
@@ -161,6 +168,15 @@ mod tests {
         }
         assert!(Output::parse("jsonpath=$[").unwrap_err().contains("is no path"));
         assert!(Output::parse("xml").unwrap_err().contains("is none of table, wide"));
+    }
+
+    #[test]
+    fn csv_cells_are_never_formulas() {
+        for text in ["=1+1", "+A1", "-2+3", "@SUM(A1)", " =1", "\t=1", "-inf", "--help"] {
+            assert_eq!(csv([text].into_iter()), format!("'{text}\n"));
+        }
+        assert_eq!(csv(["=A(1,\"b\")"].into_iter()), "\"'=A(1,\"\"b\"\")\"\n");
+        assert_eq!(csv(["-", "-1.5", "+3", "-1e-3", "a=b"].into_iter()), "-,-1.5,+3,-1e-3,a=b\n");
     }
 
     #[test]

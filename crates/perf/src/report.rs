@@ -8,6 +8,8 @@ mod plot;
 mod prometheus;
 mod teamcity;
 
+pub use markdown::escape_markdown;
+
 use crate::gate::{Finding, Judgement, Verdict};
 use crate::measured::Pair;
 

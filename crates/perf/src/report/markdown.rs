@@ -5,17 +5,18 @@ use crate::gate::{Judgement, Verdict};
 use std::fmt::Write as _;
 
 pub(super) fn render(name: &str, judgement: &Judgement) -> String {
-    let mut text = format!("### Performance of {}: {}\n\n", plain(name), judgement.verdict.word());
+    let mut text = format!("### Performance of {}: {}\n\n", escape_markdown(name), judgement.verdict.word());
     text += "| Metric | Parent | Child | Change | 95 % interval | Verdict |\n|---|--:|--:|--:|--:|---|\n";
     for it in &judgement.findings {
         let sides = medians(it);
-        let said = if it.verdict == Verdict::Pass { remark(it) } else { format!("**{}**", plain(&remark(it))) };
+        let said =
+            if it.verdict == Verdict::Pass { remark(it) } else { format!("**{}**", escape_markdown(&remark(it))) };
         let cells = [it.metric.clone(), sides.parent, sides.child, change(it), interval(it)];
-        let cells = cells.map(|it| plain(&it)).join(" | ");
+        let cells = cells.map(|it| escape_markdown(&it)).join(" | ");
         // A String takes all.
         let _ = writeln!(text, "| {cells} | {said} |");
     }
-    let _ = writeln!(text, "\n{}, from {} blocks.", plain(&sentence(&gist(judgement))), judgement.n_blocks);
+    let _ = writeln!(text, "\n{}, from {} blocks.", escape_markdown(&sentence(&gist(judgement))), judgement.n_blocks);
     text
 }
 
@@ -25,14 +26,16 @@ fn sentence(text: &str) -> String {
     chars.next().map(|it| it.to_uppercase().chain(chars).collect()).unwrap_or_default()
 }
 
-/// A text in which nothing is taken for Markdown or HTML.
-fn plain(text: &str) -> String {
-    let mut res = String::with_capacity(text.len());
-    for it in text.chars().filter(|it| !it.is_control()) {
-        if "\\`*_[]<>|&#~@".contains(it) {
-            res.push('\\');
+/// Escapes text so that nothing in it is read as inline Markdown, HTML or GitHub's math notation.
+pub fn escape_markdown(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for character in text.chars() {
+        match character {
+            '\t' => escaped.push(' '),
+            _ if character.is_control() => {}
+            _ if "\\`*_[]<>|&#~@$".contains(character) => escaped.extend(['\\', character]),
+            _ => escaped.push(character),
         }
-        res.push(it);
     }
-    res
+    escaped
 }

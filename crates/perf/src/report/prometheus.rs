@@ -27,7 +27,8 @@ pub(super) fn render(name: &str, judgement: &Judgement) -> String {
         // A String takes all.
         let _ = writeln!(text, "# HELP ekiden_perf_{family} {help}\n# TYPE ekiden_perf_{family} gauge");
         for it in &judgement.findings {
-            let labels = format!("name=\"{}\",metric=\"{}\",unit=\"{}\"", escaped(name), it.metric, escaped(&it.unit));
+            let labels =
+                format!("name=\"{}\",metric=\"{}\",unit=\"{}\"", escaped(name), escaped(&it.metric), escaped(&it.unit));
             for (word, value) in values(it) {
                 let value = if value.is_infinite() { "+Inf".to_owned() } else { plain(value) };
                 let _ = writeln!(text, "ekiden_perf_{family}{{{labels},{label}=\"{word}\"}} {value}");
