@@ -7,10 +7,11 @@ use crate::error::{Error, Kind, Result};
 use crate::remote::Request;
 use crate::session::Session;
 use crate::table::Tone;
+use crate::text::input;
 use clap::Args;
 use serde_json::Value;
-use std::fs::OpenOptions;
-use std::io::Write as _;
+use std::fs::{File, OpenOptions};
+use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
@@ -118,6 +119,9 @@ pub(crate) fn apps(session: &mut Session<'_>, file: &str, reading: &Reading) -> 
     let (apps, faults) = appfile::read(&text, &reading.wish());
     let source = Source { file, text, content: Content::Apps(apps) };
     settle(session, &source, faults, reading.care.lenient)?;
+    for warning in source.apps().iter().flat_map(|it| &it.warnings) {
+        session.note_toned("warning: ", Tone::Busy, &warning.line(&source.file));
+    }
     Ok(source)
 }
 
@@ -208,14 +212,33 @@ pub(crate) fn write(path: &Path, text: &str) -> Result<()> {
     written.map_err(|err| Error::new(Kind::Unexpected, format!("cannot write {}: {err}", path.display())))
 }
 
+/// Reads a text file in any supported encoding; `-` is stdin.
+fn read_text(session: &mut Session<'_>, file: &str) -> Result<String> {
+    if file == "-" { decode("stdin", input::read(session.take_stdin())) } else { read_file(session, file) }
+}
+
+/// Reads a text file from disk in any supported encoding.
+pub(crate) fn read_file(session: &Session<'_>, file: &str) -> Result<String> {
+    decode(file, File::open(session.path(file)).and_then(input::read))
+}
+
+fn decode(name: &str, bytes: io::Result<Vec<u8>>) -> Result<String> {
+    let decoded = input::decode(&bytes.map_err(|err| unreadable(name, &err))?);
+    let Some(line) = decoded.invalid_line else { return Ok(decoded.text) };
+    let err = Error::new(Kind::Invalid, format!("{name} is not UTF-8 text")).at(format!("{name}:{line}"));
+    Err(err.hint("save the file with the UTF-8 encoding"))
+}
+
+/// The error for a file that is missing, unreadable or too large.
+pub(crate) fn unreadable(name: &str, err: &io::Error) -> Error {
+    let kind = if err.kind() == io::ErrorKind::FileTooLarge { Kind::Invalid } else { Kind::NotFound };
+    Error::new(kind, format!("cannot read {name}: {err}"))
+}
+
 /// The file as people know it, and its text.
 fn read(session: &mut Session<'_>, file: &str) -> Result<(String, String)> {
     let shown = if file == "-" { "stdin" } else { file }.to_owned();
-    let bytes = if file == "-" { session.stdin() } else { std::fs::read(session.path(file)) };
-    let bytes = bytes.map_err(|err| Error::new(Kind::NotFound, format!("cannot read {shown}: {err}")))?;
-    let text = String::from_utf8(bytes).map_err(|_| Error::new(Kind::Invalid, format!("{shown} is no UTF-8 text")))?;
-    // The mark that some editors write before a text.
-    let text = text.strip_prefix('\u{feff}').map_or(text.clone(), str::to_owned);
+    let text = read_text(session, file)?;
     if text.trim().is_empty() {
         let hint = "an app is expected, in YAML or JSON: `ekiden init` writes one";
         return Err(Error::new(Kind::Invalid, format!("{shown} is empty")).hint(hint));

@@ -1,5 +1,7 @@
 //! Texts for people: server data made harmless, durations, ages and amounts.
 
+pub(crate) mod input;
+
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use std::borrow::Cow;
 use std::time::Duration;
@@ -35,6 +37,21 @@ fn steers(it: char) -> bool {
         matches!(it, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     let line = matches!(it, '\u{2028}' | '\u{2029}' | '\u{feff}');
     it.is_control() || direction || line
+}
+
+/// Quotes a word for a printed shell command, so that a POSIX shell reads it back unchanged.
+pub(crate) fn shell_word(word: &str) -> Cow<'_, str> {
+    let is_plain = |it: char| it.is_ascii_alphanumeric() || "_-./:@+,".contains(it);
+    if !word.is_empty() && word.chars().all(is_plain) {
+        return Cow::Borrowed(word);
+    }
+    Cow::Owned(format!("'{}'", word.replace('\'', r"'\''")))
+}
+
+/// Like [`shell_word`], and keeps a path that starts with `-` from being read as an option.
+pub(crate) fn shell_path(path: &str) -> String {
+    let prefix = if path.starts_with('-') { "./" } else { "" };
+    format!("{prefix}{}", shell_word(path))
 }
 
 /// A line of so many characters at most; where more were, it says so.
@@ -150,6 +167,18 @@ mod tests {
         assert_eq!(line("\u{9b}2J"), r"\u{9b}2J");
         assert_eq!(block("a\nb\x1b"), "a\nb\\u{1b}");
         assert_eq!(line("grüße ✓"), "grüße ✓");
+    }
+
+    #[test]
+    fn a_shell_reads_quoted_words_back_unchanged() {
+        for word in
+            ["a/b.txt", "my app", "", "it's", "$(echo x)", "`echo x`;b&c", "*", "~", "#a", "a\\b\"", "ü", "{a,b}"]
+        {
+            let script = format!("printf '[%s]' {}", shell_word(word));
+            let output = std::process::Command::new("sh").args(["-c", &script]).output().unwrap();
+            assert_eq!(String::from_utf8(output.stdout).unwrap(), format!("[{word}]"));
+        }
+        assert_eq!(["a/b.txt", "my app", "-x"].map(shell_path), ["a/b.txt", "'my app'", "./-x"]);
     }
 
     #[test]

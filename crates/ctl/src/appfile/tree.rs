@@ -1,13 +1,18 @@
 //! What a file says, as a tree in which everything knows its place: JSON and YAML alike.
 
+mod limits;
+
 use super::fault::Fault;
+use crate::text::input::{self, MAX_DEPTH, MAX_VALUES};
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Number, Value};
 use serde_saphyr::{Location, Spanned};
+use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::RangeInclusive;
 
 /// Where something stands: a line and a column, counted from 1 in characters; 0 where that is not known.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Place {
     pub(crate) line: usize,
     pub(crate) column: usize,
@@ -106,7 +111,10 @@ impl Node {
 
     /// Its fields, if it is an object.
     pub(crate) fn fields(&self) -> Option<&[Field]> {
-        if let Data::Map(fields) = &self.data { Some(fields) } else { None }
+        let Data::Map(fields) = &self.data else { return None };
+        #[cfg(test)]
+        tests::FIELDS_VISITED.set(tests::FIELDS_VISITED.get() + fields.len());
+        Some(fields)
     }
 
     /// A field's value, unless it is absent or null.
@@ -157,33 +165,82 @@ impl Node {
         place
     }
 
+    /// Rejects a file that is valid YAML only by accident: a character that looks like a space has become part of a key,
+    /// or has turned `key: value` into a single string.
+    pub(crate) fn check_spaces(&self, text: &str) -> Result<(), Fault> {
+        let line = self.line_with_false_space(&text.lines().collect::<Vec<_>>());
+        line.and_then(|it| Fault::false_space(text, it..=it)).map_or(Ok(()), Err)
+    }
+
+    fn line_with_false_space(&self, lines: &[&str]) -> Option<usize> {
+        let is_false = |it: char| input::false_space(it).is_some();
+        let is_joined = |text: &str| text.split_once(':').is_some_and(|it| it.1.starts_with(is_false));
+        match &self.data {
+            // Only an unquoted string at the start of a line can have been meant as a key or a list item.
+            Data::Text(text) if is_joined(text) || text.trim_start_matches('-').starts_with(is_false) => {
+                let line = lines.get(self.at.line.checked_sub(1)?)?.trim_start_matches(' ');
+                let is_alone = !line.is_empty() && self.at.length > 0 && text.starts_with(line);
+                (is_alone && !text.contains('\n')).then_some(self.at.line)
+            }
+            Data::List(items) => items.iter().find_map(|it| it.line_with_false_space(lines)),
+            Data::Map(fields) => fields.iter().find_map(|it| {
+                let is_damaged = it.name.starts_with(is_false) || it.name.ends_with(is_false) || is_joined(&it.name);
+                if is_damaged { Some(it.at.line) } else { it.node.line_with_false_space(lines) }
+            }),
+            _ => None,
+        }
+    }
+
     /// The same with another one laid over it: objects are merged at every depth, and null takes away what is there
     /// (RFC 7396).
     pub(crate) fn merged(self, over: Self) -> Self {
-        let (Data::Map(mut fields), Data::Map(more)) = (self.data, &over.data) else { return over };
-        for field in more {
-            let there = fields.iter().position(|it| it.name == field.name);
-            match there {
-                Some(at) if field.node.is_null() => drop(fields.remove(at)),
-                Some(at) => {
-                    let Field { node, .. } = fields.remove(at);
-                    fields.insert(at, Field { node: node.merged(field.node.clone()), ..field.clone() });
-                }
-                None => fields.push(field.clone()),
-            }
-        }
+        let (Data::Map(fields), Data::Map(more)) = (self.data, &over.data) else { return over };
+        let mut remaining: BTreeMap<&str, &Field> = more.iter().map(|it| (it.name.as_str(), it)).collect();
+        let merge = |field: Field| match remaining.remove(field.name.as_str()) {
+            None => Some(field),
+            Some(new) if new.node.is_null() => None,
+            Some(new) => Some(Field { name: field.name, at: new.at, node: field.node.merged(new.node.clone()) }),
+        };
+        let mut fields: Vec<Field> = fields.into_iter().filter_map(merge).collect();
+        fields.extend(more.iter().filter(|it| remaining.contains_key(it.name.as_str())).cloned());
         Self::new(over.at, Data::Map(fields))
     }
 }
 
-/// So much a file may be: nobody writes more, and a few lines can stand for millions.
-const NODES_MAX: usize = 500_000;
+impl Fault {
+    /// Finds a character that looks like a space where the syntax needs a real one: in the indentation, after a list dash,
+    /// or next to the colon of a key. Parsers report these on a later line, or as something else.
+    pub(crate) fn false_space(text: &str, lines: RangeInclusive<usize>) -> Option<Self> {
+        let in_line = |(line, number): (&str, usize)| {
+            let is_indent = |it: char| it.is_whitespace() || it == '-' || input::false_space(it).is_some();
+            let content = line.trim_start_matches(is_indent);
+            let indent = 0..line.len() - content.len();
+            let colon = content.find(':').filter(|_| !content.starts_with('#')).map(|it| indent.end + it);
+            line.char_indices().zip(1..).find_map(|((offset, character), column)| {
+                let name = input::false_space(character)?;
+                let touches_colon = colon.is_some_and(|it| offset == it + 1 || offset + character.len_utf8() == it);
+                (indent.contains(&offset) || touches_colon).then(|| {
+                    let what = format!("this line has {name} (U+{:04X})", u32::from(character));
+                    Self::new(Place { line: number, column, length: 1 }, what).hint("replace it with an ordinary space")
+                })
+            })
+        };
+        text.lines().zip(1..=*lines.end()).skip(lines.start().saturating_sub(1)).find_map(in_line)
+    }
+}
 
 /// A name of a field may be so long, its quotes included.
 const NAME_MAX: usize = 64 * 1024;
 
 /// Reads a file. What begins with a brace or a bracket is JSON, everything else YAML.
 pub(crate) fn parse(text: &str) -> Result<Node, Fault> {
+    Fault::exceeded_limit(text).map_or(Ok(()), Err)?;
+    let root = parse_syntax(text).map_err(|fault| Fault::false_space(text, 1..=fault.at.line).unwrap_or(fault))?;
+    root.check_spaces(text)?;
+    Ok(root)
+}
+
+fn parse_syntax(text: &str) -> Result<Node, Fault> {
     if text.trim_start().starts_with(['{', '[']) {
         let value: Result<Value, _> = serde_json::from_str(text);
         value.map_err(|err| not_json(&err))?;
@@ -191,10 +248,15 @@ pub(crate) fn parse(text: &str) -> Result<Node, Fault> {
     let options = serde_saphyr::options! {
         with_snippet: false,
         strict_booleans: true,
+        // The limits have been checked. The parser's own budget must not reject anything within them.
         budget: serde_saphyr::budget! {
-            max_events: NODES_MAX,
-            max_nodes: NODES_MAX,
-            max_recorded_anchor_events: NODES_MAX,
+            max_depth: MAX_DEPTH,
+            max_nodes: 2 * MAX_VALUES,
+            max_events: 4 * MAX_VALUES,
+            max_aliases: MAX_VALUES,
+            max_anchors: MAX_VALUES,
+            max_merge_keys: MAX_VALUES,
+            enforce_alias_anchor_ratio: false,
             simple_key_max_lookahead: NAME_MAX,
         },
     };
@@ -317,6 +379,59 @@ impl<'de> Visitor<'de> for Reader {
 mod tests {
     use super::*;
     use serde_json::json;
+    use std::cell::Cell;
+
+    thread_local! {
+        pub(super) static FIELDS_VISITED: Cell<usize> = const { Cell::new(0) };
+    }
+
+    impl Node {
+        /// Counts the map entries that `work` scans, as a measure of effort that does not depend on a clock.
+        pub(crate) fn count_visits(work: impl FnOnce()) -> usize {
+            FIELDS_VISITED.set(0);
+            work();
+            FIELDS_VISITED.get()
+        }
+    }
+
+    #[test]
+    fn any_number_of_aliases_may_share_an_anchor() {
+        let root = parse(&format!("a: &a {{ b: 1 }}\nall: [{}]", "*a, { <<: *a }, ".repeat(200))).unwrap();
+        assert_eq!(root.to_json()["all"], json!(vec![json!({ "b": 1 }); 400]));
+    }
+
+    #[test]
+    fn nesting_beyond_the_limit_is_a_plain_error() {
+        let json = |depth| "[".repeat(depth) + &"]".repeat(depth);
+        // An unoptimized build needs the stack size of a main thread for this.
+        let thread = std::thread::Builder::new().stack_size(8 << 20);
+        assert!(thread.spawn(move || parse(&json(MAX_DEPTH)).is_ok()).unwrap().join().unwrap());
+        for depth in [MAX_DEPTH + 1, 200, 20_000] {
+            for text in [json(depth), format!("a: {}", json(depth)), "- ".repeat(depth)] {
+                let what = parse(&text).unwrap_err().what;
+                assert_eq!(what, "lists and maps are nested deeper than the limit of 64 levels", "{depth}");
+            }
+        }
+    }
+
+    #[test]
+    fn false_spaces_are_named_on_their_own_line() {
+        for (text, line, column) in [
+            ("project:~ demo\napps:\n  web: {}\n", 1, 9),
+            ("apps:\n~~web:\n    image: x\n", 2, 1),
+            ("env:\n  ~A: b\n", 2, 3),
+            ("env:\n  A~: b\n", 2, 4),
+            ("web:\n  image:~x\n", 2, 9),
+            ("run:\n  -~a\n", 2, 4),
+            ("{\n~\"a\": 1}", 2, 1),
+        ] {
+            let fault = parse(&text.replace('~', "\u{a0}")).unwrap_err();
+            let expected = ("this line has a no-break space (U+00A0)", line, column);
+            assert_eq!((&*fault.what, fault.at.line, fault.at.column), expected, "{text}");
+        }
+        let text = "# a:~b\na: prix~:~5\nb: |\n  c:~d\ne:\n- \"f:~g\"\n".replace('~', "\u{a0}");
+        assert!(parse(&text).is_ok(), "values and comments may have them");
+    }
 
     #[test]
     fn json_and_yaml_say_the_same() {
@@ -367,7 +482,7 @@ mod tests {
             let aliases = vec![format!("*a{}", n - 1); 10].join(", ");
             bomb.extend([format!("a{n}: &a{n} ["), aliases, "]\n".to_owned()]);
         }
-        assert!(parse(&bomb).is_err());
+        assert_eq!(parse(&bomb).unwrap_err().what, input::too_many_values());
     }
 
     #[test]

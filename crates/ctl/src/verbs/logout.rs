@@ -3,6 +3,7 @@
 use crate::error::{Error, Kind, Result};
 use crate::remote::Request;
 use crate::session::Session;
+use crate::text;
 use api::v3;
 use clap::Args;
 
@@ -22,6 +23,7 @@ impl Logout {
             Some(name) if !who.of_login => {
                 let err =
                     Error::new(Kind::Usage, format!("{name} has not logged in, but has a token that was made for him"));
+                let name = text::shell_word(&name);
                 return Err(err.hint(format!("an admin ends it: `ekiden token revoke {name}`")));
             }
             Some(name) => {

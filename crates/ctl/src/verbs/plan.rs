@@ -45,6 +45,7 @@ impl Plan {
         let changes = plan.changes;
         if let Some(file) = &self.out {
             wanted.save(session, file, plan)?;
+            let file = text::shell_path(file);
             session.note(&format!("`ekiden deploy --plan {file}` does exactly that, or nothing"));
         }
         if self.detailed_exit_code && changes > 0 {

@@ -7,7 +7,7 @@ mod notes;
 mod show;
 
 use crate::appfile::{self, App, Wish};
-use crate::error::{Error, Kind, Result};
+use crate::error::Result;
 use crate::file;
 use crate::remote::Request;
 use crate::session::Session;
@@ -54,8 +54,7 @@ pub(super) async fn get(session: &Session<'_>, typed: &str) -> Result<(Made, Val
 /// The project of the app file in this directory, as a path; empty: it names none.
 fn project_here(session: &Session<'_>) -> Result<String> {
     let file = file::own(session).map_err(|err| err.hint("name the project too, as `pay/1.4.0`"))?;
-    let text = std::fs::read_to_string(session.path(&file));
-    let text = text.map_err(|err| Error::new(Kind::NotFound, format!("cannot read {file}: {err}")))?;
+    let text = file::read_file(session, &file)?;
     Ok(project(&text, None))
 }
 

@@ -38,6 +38,15 @@ PUT /v3/secrets/pay/db {"base64":"aG9yc2UK","restart":false}"#,
 }
 
 #[tokio::test]
+async fn one_trailing_line_break_of_either_kind_is_dropped_from_stdin() {
+    for (stdin, base64) in [("hush\r\n", "aHVzaA=="), ("hush\r\n\r\n", "aHVzaA0K"), ("hush\r", "aHVzaA0=")] {
+        let fake = Fake::new().on("PUT /v3/secrets/pay/db", 200, secret(&json!({})));
+        fake.run_as(&User { stdin: stdin.to_owned(), ..User::default() }, "secret set pay/db").await;
+        assert_eq!(fake.changes(), [format!(r#"PUT /v3/secrets/pay/db {{"base64":"{base64}","restart":false}}"#)]);
+    }
+}
+
+#[tokio::test]
 async fn its_apps_get_it_at_once_where_that_is_asked_for() {
     let started = secret(&json!({ "deploymentId": ID, "users": [{ "app": "/pay/api" }] }));
     let fake = Fake::new().on("PUT /v3/secrets/pay/db", 200, started);

@@ -63,7 +63,7 @@ impl Folder {
         for (name, text) in &files {
             put(&path, name, text)?;
         }
-        let into = if dir.is_empty() { String::new() } else { format!("cd {dir} && ") };
+        let into = if dir.is_empty() { String::new() } else { format!("cd {} && ", text::shell_path(dir)) };
         let n = text::count(files.len(), "file");
         session.note(&format!("{n} written; README.md says what each is for. To run it:"));
         session.note(&format!("  {into}docker build --tag {0}:1 . && ekiden deploy --wait", wish.name));

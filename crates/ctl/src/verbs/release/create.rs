@@ -117,6 +117,7 @@ impl Create {
             return session.json(&value);
         }
         session.data(&format!("{name}\n"))?;
+        let name = crate::text::shell_word(name);
         session.note(&format!("`ekiden promote {name} --to ENVIRONMENT` brings it somewhere"));
         Ok(())
     }

@@ -2,9 +2,10 @@
 
 use super::path;
 use crate::error::{Error, Kind, Result};
+use crate::file;
 use crate::remote::Request;
 use crate::session::Session;
-use crate::text;
+use crate::text::{self, input};
 use crate::verbs::change::{self, Accepted, Wait};
 use api::v2::DeploymentResult;
 use api::v3;
@@ -12,6 +13,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
 use serde_json::json;
+use std::fs::File;
 
 /// Give a secret a value, or another one: from stdin, or from a file; never from what is typed behind the verb, which others
 /// on the machine can read.
@@ -35,7 +37,7 @@ pub struct Set {
 }
 
 const AFTER_HELP: &str = "\
-Of stdin one line break at the end is no part of the value: `echo` and people write one. Apps have the value that there was \
+Of stdin one line break (LF or CR LF) at the end is no part of the value: `echo` and people write one. Apps have the value that there was \
 when they were deployed or restarted last, all instances alike.";
 
 impl Set {
@@ -64,15 +66,15 @@ impl Set {
 
     fn read(&self, session: &mut Session<'_>) -> Result<Vec<u8>> {
         if let Some(file) = self.file.as_deref().filter(|it| *it != "-") {
-            let read = std::fs::read(session.path(file));
-            return read.map_err(|err| Error::new(Kind::NotFound, format!("cannot read {file}: {err}")));
+            let read = File::open(session.path(file)).and_then(input::read);
+            return read.map_err(|err| file::unreadable(file, &err));
         }
         if session.has_person() {
             session.note("Type the value, then Enter and Ctrl-D:");
         }
-        let mut value = session.stdin()?;
-        if value.ends_with(b"\n") {
-            value.pop();
+        let mut value = input::read(session.take_stdin()).map_err(|err| file::unreadable("stdin", &err))?;
+        if value.pop_if(|it| *it == b'\n').is_some() {
+            value.pop_if(|it| *it == b'\r');
         }
         if value.is_empty() {
             let err = Error::new(Kind::Invalid, "there is no value on stdin");
