@@ -2,7 +2,9 @@
 //!
 //! | read | to learn |
 //! |---|---|
-//! | `variables` | how `${NAME:-x}` becomes a text, and what files such as `.env` say |
+//! | `yaml`, `scalar` | how the text becomes a tree |
+//! | `interpolate`, `dotenv`, `variables` | how `${NAME:-x}` is expanded, and how env files are read |
+//! | `environment`, `secrets` | which values become secrets |
 //! | `extend` | what a service has of the one that it extends |
 //! | `service` | what becomes of each key; the rest of them are in `process`, `network`, `mounts` and `deploy` |
 //! | `log` | how it is told |
@@ -10,25 +12,39 @@
 //!
 //! All of it is a function of the text: what stands in files beside it is asked for.
 
+mod budget;
 mod deploy;
+mod dotenv;
+mod environment;
 mod extend;
 mod forms;
+mod interpolate;
 mod log;
 mod mounts;
 mod network;
 mod process;
+mod scalar;
+mod secrets;
 mod service;
 mod variables;
+mod words;
 mod write;
+mod yaml;
 
 pub(crate) use log::{Fate, Remark};
+pub(crate) use secrets::{Secret, SecretSource};
 
-use crate::appfile::{self, Data, Fault, Field, Node, Wish};
+use crate::appfile::{self, Data, Fault, Field, Node, Place, Wish};
+use budget::Budget;
+use dotenv::EnvFiles;
+use interpolate::interpolate;
 use log::Log;
-use service::{App, Project, Used};
+use service::{App, Project};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use variables::{Definitions, Lookup, Variable};
 use write::Written;
 
 /// What is around a compose file.
@@ -41,10 +57,16 @@ pub(crate) struct Around<'a> {
     pub(crate) name: Option<&'a str>,
     /// Services of these profiles are wanted as well.
     pub(crate) profiles: &'a [String],
+    /// Files to read instead of `.env`, each with its name for messages.
+    pub(crate) env_files: &'a [(String, PathBuf)],
+    /// Variables that become secrets whatever they look like.
+    pub(crate) secret_names: &'a [String],
+    /// The command that sets the project's secrets, for the comment at the top of the app file.
+    pub(crate) import_command: &'a str,
     /// What the environment says; it counts more than `.env`.
     pub(crate) var: &'a dyn Fn(&str) -> Option<String>,
-    /// The text of a file beside it.
-    pub(crate) read: &'a dyn Fn(&str) -> Option<String>,
+    /// Reads a file by its absolute path.
+    pub(crate) read: &'a dyn Fn(&Path) -> io::Result<Vec<u8>>,
 }
 
 /// What a compose file has become.
@@ -52,105 +74,164 @@ pub(crate) struct Around<'a> {
 pub(crate) struct Import {
     /// The app file.
     pub(crate) text: String,
+    /// The group that holds the apps and their secrets.
+    pub(crate) project: String,
     /// How many apps are in it.
     pub(crate) n_apps: usize,
     /// What became of each key, in the order of the compose file.
     pub(crate) remarks: Vec<Remark>,
-    /// The lines for a shell by which its secrets are set, which has to be before.
-    pub(crate) secrets: Vec<String>,
+    /// Warnings about files other than the Compose file.
+    pub(crate) warnings: Vec<String>,
+    /// The variables whose values are in the app file in plain text and have no remark, by the file that defines them.
+    pub(crate) copied: BTreeMap<String, BTreeSet<String>>,
+    /// Required env files that do not exist.
+    pub(crate) missing_env_files: BTreeSet<String>,
+    /// The secrets that must be set before the first deployment.
+    pub(crate) secrets: Vec<Secret>,
     /// What a cluster would refuse in the app file, by its lines.
     pub(crate) faults: Vec<Fault>,
 }
+
+const PROJECT_NAME: &str = "COMPOSE_PROJECT_NAME";
 
 /// Makes an app file of a compose file.
 ///
 /// # Errors
 /// What nobody can read.
 pub(crate) fn import(text: &str, around: &Around<'_>) -> Result<Import, Vec<Fault>> {
-    let written = appfile::parse(text).map_err(|fault| vec![fault])?;
-    let beside = match (around.read)(".env") {
-        Some(text) => variables::file(&text, around.var)
-            .map_err(|why| vec![Fault::new(appfile::Place::default(), format!(".env cannot be read: {why}"))])?,
-        None => Vec::new(),
+    let (mut root, annotations) = yaml::parse(text).map_err(|fault| vec![fault])?;
+    let (mut log, budget) = (Log::default(), Budget::default());
+    let environment = |name: &str| {
+        let mut variable = Variable::new(name, &(around.var)(name)?, "the environment");
+        variable.is_sensitive |= around.secret_names.contains(&variable.name);
+        Some(variable)
     };
-    let get = |name: &str| {
-        let beside = || beside.iter().rev().find(|it| it.0 == name).map(|it| it.1.clone());
-        (around.var)(name).or_else(beside)
-    };
-    let mut log = Log::default();
-    let (mut root, mut used, mut faults) = (written.clone(), BTreeMap::new(), Vec::new());
-    fill(&mut root, &get, &mut used, &mut log, &mut faults);
+    let dotenv = read_dotenv(around, &environment, &budget, &mut log);
+    let dotenv = dotenv.map_err(|message| vec![Fault::new(Place::default(), message)])?;
+    let outer = |name: &str| environment(name).or_else(|| dotenv.get(name).cloned());
+    if let Some(files) = outer("COMPOSE_FILE").filter(|it| it.value != around.file) {
+        log.warnings.insert(format!("COMPOSE_FILE in {} is ignored: only {} is read", files.origin, around.file));
+    }
+    let given_name = project_name(&root, around, &outer, &budget);
+    let own_name = given_name.to_lowercase().replace(|it: char| !it.is_ascii_alphanumeric() && !"_-".contains(it), "");
+    let own_name = own_name.trim_start_matches(['_', '-']);
+    let get = |name: &str| if name == PROJECT_NAME { Some(Variable::new(name, own_name, "")) } else { outer(name) };
+
+    let mut used = BTreeMap::new();
+    fill(&mut root, &get, &budget, &mut used, &mut log).map_err(|fault| vec![fault])?;
     let services = root.get("services").and_then(Node::fields).unwrap_or_default();
     if services.is_empty() {
         let hint = "a compose file has `services: { web: { image: nginx } }`";
-        faults.push(Fault::new(root.at, "there are no services").hint(hint));
-    }
-    if !faults.is_empty() {
-        return Err(faults);
+        return Err(vec![Fault::new(root.at, "there are no services").hint(hint)]);
     }
     top(&root, &mut log);
 
-    let whole: Vec<(&Field, Node)> = services.iter().map(|it| (it, extend::whole(it, services, &mut log))).collect();
+    let resolver =
+        extend::Resolver { services: forms::index(root.get("services")), annotations: &annotations, budget: &budget };
+    let resolved = services.iter().map(|it| Ok((it, resolver.resolve(it, &mut log)?)));
+    let mut wanted: Vec<(&Field, Node)> = resolved.collect::<Result<_, Fault>>().map_err(|fault| vec![fault])?;
+    let jobs = jobs(&wanted);
     let mut left = Vec::new();
-    let wanted: Vec<_> = whole.iter().filter(|it| is_wanted(it, around, &get, &mut log, &mut left)).collect();
-    let own_name = around.name.or_else(|| root.get("name").and_then(Node::as_written)).map_or_else(
-        || around.dir.file_name().map(|it| it.to_string_lossy().into_owned()).unwrap_or_default(),
-        str::to_owned,
-    );
+    let from_variable = get("COMPOSE_PROFILES").map(|it| it.value).unwrap_or_default();
+    let profiles = around.profiles.iter().map(String::as_str).chain(from_variable.split(',').map(str::trim)).collect();
+    wanted.retain(|it| is_wanted(it, &profiles, &mut log, &mut left));
     let project = Project {
-        name: Some(forms::name(&own_name)).filter(|it| !it.is_empty()).unwrap_or_else(|| "app".to_owned()),
-        own_name: own_name.to_lowercase().replace(|it: char| !it.is_ascii_alphanumeric() && !"_-".contains(it), ""),
-        dir: around.dir,
-        root: &root,
-        services: wanted.iter().map(|it| it.0.name.clone()).collect(),
-        jobs: whole.iter().filter(|it| is_job(it, &whole)).map(|it| it.0.name.clone()).collect(),
+        name: Some(forms::name(&given_name)).filter(|it| !it.is_empty()).unwrap_or_else(|| "app".to_owned()),
+        own_name,
+        around,
+        annotations: &annotations,
+        declared: ["volumes", "secrets", "configs"].map(|kind| (kind, forms::index(root.get(kind)))).into(),
+        volume_users: mounts::volume_users(&wanted),
+        services: wanted.iter().map(|it| it.0.name.as_str()).collect(),
+        jobs,
         used: &used,
         get: &get,
-        values: RefCell::default(),
-        read: around.read,
+        budget: &budget,
+        secrets: RefCell::default(),
     };
-    let (mut apps, mut secrets, mut files) = (Vec::new(), BTreeMap::new(), BTreeSet::new());
-    for (service, node) in wanted {
-        let App { fields, words, secrets: more, files: named, .. } = App::read(service, node, &project, &mut log);
+    let mut apps = Vec::new();
+    for (service, node) in &wanted {
+        let App { fields, words, .. } = App::read(service, node, &project, &mut log);
+        if !log.faults.is_empty() {
+            return Err(log.faults);
+        }
         apps.push(Written { name: forms::name(&service.name), fields, words });
-        secrets.extend(more);
-        files.extend(named);
     }
-    // What the lines below it name.
-    let known =
-        files.iter().map(|it| format!("set -a; . {}", if it.contains('/') { it.clone() } else { format!("./{it}") }));
-    let secrets: Vec<String> = known.chain(secrets.into_values()).collect();
-    let text = write::write(around.file, &project.name, &apps, &secrets, &left);
+    let secrets = project.secrets.take().into_list();
+    let import_command = (!secrets.is_empty()).then_some(around.import_command);
+    let text = write::write(around.file, &project.name, &apps, import_command, &left);
     let (read, mut faults) = appfile::read(&text, &Wish::default());
     faults.extend(read.iter().flat_map(appfile::check));
-    Ok(Import { text, n_apps: apps.len(), remarks: log.finish(&written), secrets, faults })
+    Ok(Import {
+        text,
+        project: project.name.clone(),
+        n_apps: apps.len(),
+        remarks: log.remarks(&root),
+        warnings: log.warnings.into_iter().collect(),
+        copied: log.copied,
+        missing_env_files: log.missing_env_files,
+        secrets,
+        faults,
+    })
+}
+
+/// Reads the files that the user named, or else `.env` if it exists.
+fn read_dotenv(
+    around: &Around<'_>,
+    environment: Lookup<'_>,
+    budget: &Budget,
+    log: &mut Log,
+) -> Result<Definitions<Variable>, String> {
+    let default = [(Path::new(around.file).with_file_name(".env").display().to_string(), around.dir.join(".env"))];
+    let is_default = around.env_files.is_empty();
+    let mut files = EnvFiles::new(environment, around.secret_names, budget);
+    for (name, path) in if is_default { &default[..] } else { around.env_files } {
+        match (around.read)(path) {
+            Ok(bytes) => files.read(name, &bytes, false)?,
+            // Python's virtual environments are often directories named `.env`.
+            Err(err) if is_default && matches!(err.kind(), ErrorKind::NotFound | ErrorKind::IsADirectory) => {}
+            Err(err) => return Err(format!("cannot read {name}: {err}")),
+        }
+    }
+    log.warnings.extend(files.warnings);
+    Ok(files.variables)
+}
+
+/// The first of `--name`, `COMPOSE_PROJECT_NAME`, the file's `name` and the directory's name.
+fn project_name(root: &Node, around: &Around<'_>, get: Lookup<'_>, budget: &Budget) -> String {
+    // An error in `name` is reported when the whole file is interpolated.
+    let in_file = root.get("name").and_then(Node::as_written).and_then(|it| interpolate(it, get, budget).ok());
+    let names = [
+        around.name.map(str::to_owned),
+        get(PROJECT_NAME).map(|it| it.value),
+        in_file.map(|it| it.text),
+        mounts::plain(around.dir).file_name().map(|it| it.to_string_lossy().into_owned()),
+    ];
+    names.into_iter().flatten().find(|it| !it.is_empty()).unwrap_or_default()
 }
 
 /// Puts variables into all texts, and notes whose values are where.
 fn fill(
     node: &mut Node,
-    get: variables::Get<'_>,
-    used: &mut BTreeMap<(usize, usize), Used>,
+    get: Lookup<'_>,
+    budget: &Budget,
+    used: &mut BTreeMap<Place, Vec<Variable>>,
     log: &mut Log,
-    faults: &mut Vec<Fault>,
-) {
+) -> Result<(), Fault> {
     let at = node.at;
     match &mut node.data {
-        Data::Text(text) if text.contains('$') => match variables::fill(text, get) {
-            Ok(filled) => {
-                for name in &filled.unset {
-                    log.differs(at, format!("`{name}` is set nowhere, so nothing stands in its place"));
-                }
-                let written = std::mem::replace(text, filled.text);
-                if !filled.used.is_empty() {
-                    used.insert((at.line, at.column), Used { names: filled.used, written });
-                }
+        Data::Text(text) if text.contains('$') => {
+            let result = interpolate(text, get, budget).map_err(|message| Fault::new(at, message))?;
+            for name in &result.unset {
+                log.differs(at, format!("`{name}` is set nowhere, so nothing stands in its place"));
             }
-            Err(why) => faults.push(Fault::new(at, why)),
-        },
-        Data::List(items) => items.iter_mut().for_each(|it| fill(it, get, used, log, faults)),
-        Data::Map(fields) => fields.iter_mut().for_each(|it| fill(&mut it.node, get, used, log, faults)),
-        _ => {}
+            *text = result.text;
+            used.insert(at, result.used);
+            Ok(())
+        }
+        Data::List(items) => items.iter_mut().try_for_each(|it| fill(it, get, budget, used, log)),
+        Data::Map(fields) => fields.iter_mut().try_for_each(|it| fill(&mut it.node, get, budget, used, log)),
+        _ => Ok(()),
     }
 }
 
@@ -188,32 +269,31 @@ fn top(root: &Node, log: &mut Log) {
     }
 }
 
-/// Whether a service runs once and ends: others wait for that, or it says so.
-fn is_job((service, node): &(&Field, Node), all: &[(&Field, Node)]) -> bool {
-    let is_awaited = |it: &(&Field, Node)| {
-        let on = it.1.get("depends_on").and_then(|it| it.get(&service.name));
-        on.and_then(|it| it.get("condition")).and_then(Node::as_written) == Some("service_completed_successfully")
-    };
-    let mode = node.get("deploy").and_then(|it| it.get("mode")).and_then(Node::as_written).unwrap_or_default();
-    all.iter().any(is_awaited) || mode.ends_with("-job")
+/// The services that run once and exit: others wait for them to complete, or their `deploy.mode` says so.
+fn jobs(services: &[(&Field, Node)]) -> BTreeSet<String> {
+    let mut jobs = BTreeSet::new();
+    for (service, node) in services {
+        let mode = node.get("deploy").and_then(|it| it.get("mode")).and_then(Node::as_written).unwrap_or_default();
+        jobs.extend(mode.ends_with("-job").then(|| service.name.clone()));
+        for dependency in node.get("depends_on").and_then(Node::fields).unwrap_or_default() {
+            if dependency.node.get("condition").and_then(Node::as_written) == Some("service_completed_successfully") {
+                jobs.insert(dependency.name.clone());
+            }
+        }
+    }
+    jobs
 }
 
 /// Whether a service becomes an app; if not, it is said why.
-fn is_wanted(
-    (service, node): &(&Field, Node),
-    around: &Around<'_>,
-    get: variables::Get<'_>,
-    log: &mut Log,
-    left: &mut Vec<String>,
-) -> bool {
+fn is_wanted((service, node): &(&Field, Node), chosen: &BTreeSet<&str>, log: &mut Log, left: &mut Vec<String>) -> bool {
     let profiles: BTreeSet<String> = node.get("profiles").map(forms::texts).unwrap_or_default().into_iter().collect();
-    let chosen = get("COMPOSE_PROFILES").unwrap_or_default();
-    let chosen = |it: &str| around.profiles.iter().map(String::as_str).chain(chosen.split(',')).any(|one| one == it);
+    let chosen = |it: &str| chosen.contains(it);
     let why = if node.fields().is_none() {
         "a service is a map of its keys".to_owned()
     } else if !profiles.is_empty() && !chosen("*") && !profiles.iter().any(|it| chosen(it)) {
         let names: Vec<&str> = profiles.iter().map(String::as_str).collect();
-        format!("it is in the profile {0}: `--profile {0}` takes it over", names.join(" or "))
+        let first = crate::text::shell_word(names[0]);
+        format!("it is in the profile {}: `--profile {first}` takes it over", names.join(" or "))
     } else {
         return true;
     };
@@ -222,5 +302,7 @@ fn is_wanted(
     false
 }
 
+#[cfg(test)]
+mod differential_tests;
 #[cfg(test)]
 mod tests;

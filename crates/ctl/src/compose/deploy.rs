@@ -78,6 +78,8 @@ impl App<'_> {
 
     pub(super) fn memory(&mut self, key: &Field) {
         match amount(&key.node) {
+            // Zero means no limit.
+            _ if key.node.as_written() == Some("0") => {}
             Some(amount) => self.put("mem", amount),
             None => self.not_understood(key),
         }

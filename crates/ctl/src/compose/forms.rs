@@ -2,6 +2,8 @@
 
 use crate::appfile::{self, Data, Field, Node};
 use serde_json::json;
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// One text, or a list of them, each with its place.
 pub(super) fn items(node: &Node) -> Vec<Node> {
@@ -10,6 +12,29 @@ pub(super) fn items(node: &Node) -> Vec<Node> {
         Data::Null => Vec::new(),
         _ => vec![node.clone()],
     }
+}
+
+/// The items of a list; none for any other value.
+pub(super) fn list(node: &Node) -> &[Node] {
+    if let Data::List(items) = &node.data { items } else { &[] }
+}
+
+/// The entries of a map, for lookups by name.
+pub(super) fn index(map: Option<&Node>) -> BTreeMap<&str, &Node> {
+    map.and_then(Node::fields).unwrap_or_default().iter().map(|it| (it.name.as_str(), &it.node)).collect()
+}
+
+/// The entries of `extra_hosts` in any of its forms, each as `name:address`.
+pub(super) fn hosts(node: &Node) -> Vec<Node> {
+    let mut hosts = Vec::new();
+    for Field { name, at, node } in pairs(node) {
+        let (name, addresses) = match name.split_once(':') {
+            Some((name, address)) if node.is_null() => (name, address.to_owned()),
+            _ => (name.as_str(), texts(&node).join(",")),
+        };
+        hosts.extend(addresses.split(',').map(|it| Node::text(at, format!("{name}:{}", it.trim_matches(['[', ']'])))));
+    }
+    hosts
 }
 
 /// The texts of these.
@@ -21,7 +46,7 @@ pub(super) fn texts(node: &Node) -> Vec<String> {
 pub(super) fn pairs(node: &Node) -> Vec<Field> {
     let pair = |it: &Node| {
         let text = it.as_written()?;
-        let (name, node) = match text.split_once(['=', ':']) {
+        let (name, node) = match text.split_once('=') {
             Some((name, value)) => (name, Node::text(it.at, value)),
             None => (text, Node::new(it.at, Data::Null)),
         };
@@ -50,10 +75,34 @@ pub(super) fn amount(node: &Node) -> Option<String> {
     appfile::size(&json!(mebibytes))?.as_str().map(str::to_owned)
 }
 
+/// A duration in Go's notation, such as `1m30s` or `1.5h`.
+pub(super) fn duration(node: &Node) -> Option<Duration> {
+    let mut rest = node.as_written().map(str::trim).filter(|it| !it.is_empty())?;
+    let is_digit = |it: char| it.is_ascii_digit() || it == '.';
+    let mut total = Duration::ZERO;
+    while !rest.is_empty() {
+        let (number, after) = rest.split_at(rest.find(|it| !is_digit(it)).unwrap_or(rest.len()));
+        let (unit, after) = after.split_at(after.find(is_digit).unwrap_or(after.len()));
+        let unit_seconds = match unit {
+            "ns" => 1e-9,
+            "us" | "µs" => 1e-6,
+            "ms" => 1e-3,
+            "s" | "" => 1.0,
+            "m" => 60.0,
+            "h" => 3600.0,
+            "d" => 86_400.0,
+            "w" => 604_800.0,
+            _ => return None,
+        };
+        total = total.checked_add(Duration::try_from_secs_f64(number.parse::<f64>().ok()? * unit_seconds).ok()?)?;
+        rest = after;
+    }
+    Some(total)
+}
+
 /// `1m30s` or `500ms` in whole seconds, one at least unless it is nothing.
 pub(super) fn seconds(node: &Node) -> Option<u64> {
-    let time = api::time::parse_duration(node.as_written()?.trim()).ok()?;
-    Some(time.as_secs() + u64::from(time.subsec_nanos() > 0))
+    duration(node).map(|it| it.as_secs().saturating_add(u64::from(it.subsec_nanos() > 0)))
 }
 
 /// The same as an app file has it.
@@ -61,9 +110,17 @@ pub(super) fn time(node: &Node) -> Option<String> {
     seconds(node).map(appfile::time)
 }
 
-/// `true`, also where it is a text.
+/// A boolean in any spelling that Compose accepts.
+pub(super) fn boolean(node: &Node) -> Option<bool> {
+    match node.as_written()?.to_ascii_lowercase().as_str() {
+        "true" | "yes" | "y" | "on" => Some(true),
+        "false" | "no" | "n" | "off" => Some(false),
+        _ => None,
+    }
+}
+
 pub(super) fn is_true(node: &Node) -> bool {
-    node.as_written() == Some("true")
+    boolean(node) == Some(true)
 }
 
 /// A name as apps, secrets and volumes have it: small letters, digits and single hyphens.
@@ -85,7 +142,10 @@ mod tests {
             assert_eq!(amount(&node(yaml)).as_deref(), Some(expect), "{yaml}");
         }
         assert_eq!(amount(&node("much")), None);
-        assert_eq!(["1m30s", "500ms", "0s", "2h"].map(|it| time(&node(it)).unwrap()), ["90s", "1s", "0s", "2h"]);
+        assert_eq!(
+            ["1m30s", "500ms", "0s", "2h", "1.5m"].map(|it| time(&node(it)).unwrap()),
+            ["90s", "1s", "0s", "2h", "90s"]
+        );
         assert_eq!(["My_App", "a.b", "--x--"].map(name), ["my-app", "a-b", "x"]);
     }
 }

@@ -1,9 +1,12 @@
 //! What becomes of each key of a compose file: nothing is dropped in silence.
 
-use crate::appfile::{Field, Node, Place};
+use super::forms::list;
+use super::variables::Variable;
+use crate::appfile::{Fault, Field, Node, Place};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What became of a key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Fate {
     /// The app file says the same.
     Taken,
@@ -26,7 +29,15 @@ pub(crate) struct Remark {
 
 /// All that was remarked so far.
 #[derive(Debug, Default)]
-pub(super) struct Log(Vec<Remark>);
+pub(super) struct Log {
+    /// A set, because several services can share a key through an anchor.
+    remarks: BTreeSet<(Place, Fate, String)>,
+    /// Errors that stop the import.
+    pub(super) faults: Vec<Fault>,
+    pub(super) warnings: BTreeSet<String>,
+    pub(super) copied: BTreeMap<String, BTreeSet<String>>,
+    pub(super) missing_env_files: BTreeSet<String>,
+}
 
 impl Log {
     /// The same is there.
@@ -44,41 +55,46 @@ impl Log {
         self.add(at, Fate::Left, instead);
     }
 
-    fn add(&mut self, at: Place, fate: Fate, what: impl Into<String>) {
-        let remark = Remark { at, key: String::new(), fate, what: what.into() };
-        // Several services may have it from one anchor.
-        if !self.0.contains(&remark) {
-            self.0.push(remark);
+    /// Records that the value of an outside variable is in the app file.
+    pub(super) fn copied(&mut self, variable: &Variable) {
+        if !variable.origin.is_empty() {
+            self.copied.entry(variable.origin.to_string()).or_default().insert(variable.name.clone());
         }
+    }
+
+    fn add(&mut self, at: Place, fate: Fate, what: impl Into<String>) {
+        self.remarks.insert((at, fate, what.into()));
     }
 
     /// Everything in the order of the file, each with the way to its key. Of a key of which there is more to say it is not
     /// said that it was taken over.
-    pub(super) fn finish(self, root: &Node) -> Vec<Remark> {
-        let Self(all) = self;
-        let has_more = |it: &Remark| all.iter().any(|other| other.at == it.at && other.fate != Fate::Taken);
-        let mut remarks: Vec<Remark> =
-            all.iter().filter(|it| it.fate != Fate::Taken || !has_more(it)).cloned().collect();
-        for it in &mut remarks {
-            it.key = way_to(root, it.at).unwrap_or_default();
-        }
-        remarks.sort_by_key(|it| (it.at.line, it.at.column));
-        remarks
+    pub(super) fn remarks(&self, root: &Node) -> Vec<Remark> {
+        let has_more: BTreeSet<Place> = self.remarks.iter().filter(|it| it.1 != Fate::Taken).map(|it| it.0).collect();
+        let mut paths = self.remarks.iter().map(|it| (it.0, String::new())).collect();
+        find_paths(root, &mut String::new(), &mut paths);
+        let shown = self.remarks.iter().filter(|it| it.1 != Fate::Taken || !has_more.contains(&it.0));
+        shown
+            .map(|(at, fate, what)| Remark { at: *at, key: paths[at].clone(), fate: *fate, what: what.clone() })
+            .collect()
     }
 }
 
-/// The names that lead to a place.
-fn way_to(node: &Node, at: Place) -> Option<String> {
-    use crate::appfile::Data;
-    let (names, nodes): (Vec<String>, Vec<(&Node, Place)>) = match &node.data {
-        Data::Map(fields) => fields.iter().map(|it| (it.name.clone(), (&it.node, it.at))).unzip(),
-        Data::List(items) => items.iter().enumerate().map(|(n, it)| (n.to_string(), (it, it.at))).unzip(),
-        _ => return None,
-    };
-    names.into_iter().zip(nodes).find_map(|(name, (node, here))| {
-        if here == at {
-            return Some(name);
+/// Fills in the first path that leads to each of the given positions.
+fn find_paths(node: &Node, path: &mut String, paths: &mut BTreeMap<Place, String>) {
+    /// Keeps a very long key from being repeated in every remark below it.
+    const SHOWN: usize = 100;
+    let fields =
+        node.fields().unwrap_or_default().iter().map(|it| (crate::text::cut(&it.name, SHOWN), it.at, &it.node));
+    let items = list(node).iter().enumerate().map(|(index, it)| (index.to_string(), it.at, it));
+    let length = path.len();
+    for (name, at, child) in fields.chain(items) {
+        path.extend([if length == 0 { "" } else { "." }, &name]);
+        for at in [at, child.at] {
+            if let Some(found) = paths.get_mut(&at).filter(|it| it.is_empty()) {
+                found.clone_from(path);
+            }
         }
-        way_to(node, at).map(|rest| format!("{name}.{rest}"))
-    })
+        find_paths(child, path, paths);
+        path.truncate(length);
+    }
 }

@@ -1,9 +1,12 @@
 //! What is mounted: volumes, directories of the machine, and files that a compose file calls secrets and configs.
 
-use super::forms::{is_true, items, name};
+use super::forms::{is_true, items, list, name};
+use super::secrets::SecretSource;
 use super::service::App;
+use super::variables::Definitions;
 use crate::appfile::{Field, Node, Place};
 use serde_json::{Map, Value, json};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 
 /// Who has it has the machine.
@@ -22,11 +25,15 @@ struct Mount {
 impl App<'_> {
     /// Volumes by name, directories of the machine by their paths.
     pub(super) fn volumes(&mut self, node: &Node) {
+        // The last mount of a path replaces earlier ones.
+        let mut mounts = Definitions::new();
         for it in items(node) {
-            let Some(mount) = self.mount(&it) else {
-                self.not_understood(&Field { name: "volumes".to_owned(), at: it.at, node: it });
-                continue;
-            };
+            match self.mount(&it) {
+                Some(mount) => mounts.set(&plain(Path::new(&mount.target)).to_string_lossy(), (mount, it)),
+                None => self.not_understood(&Field { name: "volumes".to_owned(), at: it.at, node: it }),
+            }
+        }
+        for (mount, it) in mounts.into_entries() {
             match (mount.kind.as_str(), &mount.source) {
                 ("volume", Some(source)) => self.volume(&mount, source),
                 ("volume", None) => {
@@ -73,6 +80,10 @@ impl App<'_> {
             return Some(Mount { at, kind: of("type")?, source: of("source"), target: of("target")?, read_only });
         }
         let text = node.as_written()?;
+        if text.get(1..).is_some_and(|it| it.starts_with(":\\")) || text.matches(':').count() > 2 {
+            // A Windows path, which no node has.
+            return None;
+        }
         let mut parts = text.split(':');
         let (first, target, mode) = (parts.next()?, parts.next(), parts.next().unwrap_or_default());
         let Some(target) = target else {
@@ -85,13 +96,18 @@ impl App<'_> {
             });
         };
         let kind = if first.starts_with(['.', '/', '~']) { "bind" } else { "volume" };
-        let read_only = mode.split(',').any(|it| it == "ro");
+        let read_only = mode.rsplit(',').find(|it| matches!(*it, "ro" | "rw")) == Some("ro");
+        for option in
+            mode.split(',').filter(|it| !matches!(*it, "" | "ro" | "rw" | "cached" | "consistent" | "delegated"))
+        {
+            self.log.differs(at, format!("the mount option `{option}` is not kept"));
+        }
         Some(Mount { at, kind: kind.to_owned(), source: Some(first.to_owned()), target: target.to_owned(), read_only })
     }
 
     /// A volume that the file names: a directory on the node, or one of a driver.
     fn volume(&mut self, mount: &Mount, source: &str) {
-        let declared = self.project.root.get("volumes").and_then(|it| it.get(source));
+        let declared = self.project.declared["volumes"].get(source);
         let driver = declared.and_then(|it| it.get("driver")).and_then(Node::as_written).filter(|it| *it != "local");
         let mut volume = json!({ "path": mount.target });
         if let Some(driver) = driver {
@@ -115,17 +131,13 @@ impl App<'_> {
         self.add_volume(&name(source), volume, mount.read_only);
     }
 
-    /// The other services that mount a volume.
+    /// The first few other services that mount a volume.
     fn sharing(&self, source: &str) -> Vec<String> {
-        let services = self.project.root.get("services").and_then(Node::fields).unwrap_or_default();
-        let has = |it: &&Field| {
-            let volumes = it.node.get("volumes").map(items).unwrap_or_default();
-            volumes.iter().any(|it| {
-                let named = it.get("source").or(Some(it)).and_then(Node::as_written);
-                named.and_then(|it| it.split(':').next()) == Some(source)
-            })
-        };
-        services.iter().filter(|it| it.name != self.service).filter(has).map(|it| format!("`{}`", it.name)).collect()
+        const SHOWN: usize = 5;
+        let Some(users) = self.project.volume_users.get(source) else { return Vec::new() };
+        let others = users.iter().filter(|it| **it != self.service).take(SHOWN).map(|it| format!("`{it}`"));
+        let more = users.len().saturating_sub(SHOWN + 1);
+        others.chain((more > 0).then(|| format!("{more} more"))).collect()
     }
 
     /// A directory or file of the machine.
@@ -134,9 +146,7 @@ impl App<'_> {
             let key = Field { name: source.to_owned(), at: mount.at, node: Node::text(mount.at, source) };
             return self.left(&key, SOCKET);
         }
-        let home = (self.project.get)("HOME").unwrap_or_default();
-        let path = source.strip_prefix('~').map_or_else(|| source.to_owned(), |rest| format!("{home}{rest}"));
-        let path = plain(&self.project.dir.join(path));
+        let path = self.project.path(source);
         let what = format!(
             "{} is mounted from the node's own {}, which has to be there, and allowed: `ekiden dev --volumes-allowed`, \
              `volumes_allowed` in agent.toml. What is part of the program belongs into its image, and a file of settings can be a \
@@ -165,24 +175,23 @@ impl App<'_> {
     pub(super) fn files(&mut self, key: &Field) {
         for it in items(&key.node) {
             let source = it.get("source").unwrap_or(&it).as_written().unwrap_or_default().to_owned();
-            let declared = self.project.root.get(&key.name).and_then(|all| all.get(&source));
+            let declared = self.project.declared[key.name.as_str()].get(source.as_str()).copied();
             let Some(declared) = declared else {
                 let what = format!("`{source}` is declared nowhere in the file");
                 self.left(&Field { name: key.name.clone(), at: it.at, node: it }, what);
                 continue;
             };
             let of = |name| declared.get(name).and_then(Node::as_written);
-            let secret = name(&source);
-            let kept = self.has(&secret);
-            let set = match (of("file"), of("environment"), declared.get("content")) {
-                (Some(file), ..) => format!("ekiden secret set {kept} --file {file}"),
-                (_, Some(variable), _) => format!("printf %s \"${variable}\" | ekiden secret set {kept}"),
-                (.., Some(_)) => {
-                    format!("ekiden secret set {kept}    # the `content` of `{source}` in the compose file")
-                }
-                _ => format!("ekiden secret set {kept}    # what Docker has as `{source}`"),
+            let value = match (of("file"), of("environment"), of("content")) {
+                (Some(file), ..) => SecretSource::File(self.project.path(file)),
+                (_, Some(variable), _) => (self.project.get)(variable).map_or_else(
+                    || SecretSource::UnsetVariable(variable.to_owned()),
+                    |it| SecretSource::Text(it.value),
+                ),
+                (.., Some(content)) => SecretSource::Text(content.to_owned()),
+                _ => SecretSource::External(source.clone()),
             };
-            self.secrets.insert(kept, set);
+            let secret = self.secret(&source, value, format!("{}.{source}", key.name));
             for it in it.fields().unwrap_or_default() {
                 if matches!(it.name.as_str(), "uid" | "gid" | "mode") {
                     self.log.differs(it.at, "only the user can read it as whom the container runs");
@@ -196,8 +205,22 @@ impl App<'_> {
     }
 }
 
+/// The services that mount each named volume.
+pub(super) fn volume_users<'a>(services: &[(&'a Field, Node)]) -> BTreeMap<String, BTreeSet<&'a str>> {
+    let mut users: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
+    for (service, node) in services {
+        for mount in node.get("volumes").map(list).unwrap_or_default() {
+            if let Some(source) = mount.get("source").unwrap_or(mount).as_written().and_then(|it| it.split(':').next())
+            {
+                users.entry(source.to_owned()).or_default().insert(&service.name);
+            }
+        }
+    }
+    users
+}
+
 /// A path without `.` and `..`, by its text alone.
-fn plain(path: &Path) -> PathBuf {
+pub(super) fn plain(path: &Path) -> PathBuf {
     let mut plain = PathBuf::new();
     for it in path.components() {
         match it {

@@ -2,8 +2,9 @@
 
 use super::forms::{is_true, items, pairs, texts};
 use super::service::App;
-use crate::appfile::{Field, Node, Place};
+use crate::appfile::{self, Field, Node, Place};
 use serde_json::{Map, Value, json};
+use std::collections::BTreeSet;
 
 /// More ports of one range are not taken over.
 const RANGE_MAX: u16 = 100;
@@ -46,8 +47,9 @@ impl App<'_> {
         let published = key("ports").map(|it| items(&it.node)).unwrap_or_default();
         let exposed = key("expose").map(|it| items(&it.node)).unwrap_or_default();
         let mut ports: Vec<Port> = published.iter().flat_map(|it| self.port(it)).collect();
+        let mut seen: BTreeSet<_> = ports.iter().map(|it| (it.inside, it.protocol.clone())).collect();
         for it in exposed.iter().flat_map(|it| self.port(it)) {
-            if !ports.iter().any(|port| port.inside == it.inside) {
+            if seen.insert((it.inside, it.protocol.clone())) {
                 ports.push(Port { is_published: false, ..it });
             }
         }
@@ -118,13 +120,22 @@ impl App<'_> {
             address = ip;
             inside.to_owned()
         };
-        port.protocol = port.protocol.filter(|it| it != "tcp");
+        port.protocol = port.protocol.map(|it| it.to_ascii_lowercase()).filter(|it| it != "tcp");
         let address = address.unwrap_or_default();
-        if address.starts_with("127.") || address.trim_matches(['[', ']']) == "::1" || address == "localhost" {
+        let is_loopback =
+            address.starts_with("127.") || address.trim_matches(['[', ']']) == "::1" || address == "localhost";
+        // Docker's default bridge has no ports that stay unpublished.
+        if is_loopback && !self.fields.contains_key("network") {
             let what = "it is published on this machine alone: here only apps of this file reach it, until `host: 0` \
                         publishes it to all";
             self.log.differs(node.at, what);
             port.is_published = false;
+        } else if !matches!(address.trim_matches(['[', ']']), "" | "0.0.0.0" | "::") {
+            let message = format!(
+                "the address {address} is not kept: the port is published on every address of the node; on a named network, \
+                 `host: false` keeps it private"
+            );
+            self.ask(node.at, "ports", message);
         }
         let (first, last) = inside.split_once('-').unwrap_or((&inside, &inside));
         match (first.parse::<u16>(), last.parse::<u16>()) {
@@ -162,17 +173,19 @@ impl App<'_> {
                 name
             };
             // On a network of its own a container has no port of the node, unless one is asked for.
-            let value = match (&port.protocol, port.is_published && is_named) {
+            let host = if port.is_published { json!(0) } else { json!(false) };
+            let value = match (&port.protocol, is_named) {
                 (None, false) => json!(port.inside),
-                (None, true) => json!({ "port": port.inside, "host": 0 }),
+                (None, true) => json!({ "port": port.inside, "host": host }),
                 (Some(protocol), false) => json!(format!("{}/{protocol}", port.inside)),
-                (Some(protocol), true) => json!({ "port": port.inside, "host": 0, "protocol": protocol }),
+                (Some(protocol), true) => json!({ "port": port.inside, "host": host, "protocol": protocol }),
             };
             named.insert(name, value);
             fixed.extend(port.published.clone().filter(|_| port.is_published).map(|it| (port.at, it)));
         }
         if let Some((at, first)) = fixed.first() {
-            let all: Vec<&str> = fixed.iter().map(|it| it.1.as_str()).collect();
+            let mut all: Vec<&str> = fixed.iter().map(|it| it.1.as_str()).collect();
+            all.dedup();
             let what = format!(
                 "Compose publishes {}; here a port of the node is chosen, which `ekiden app show` says. With `host: {first}` \
                  it is that one, and a node has one instance at most",
@@ -190,6 +203,12 @@ impl App<'_> {
             let env = self.fields.entry("env").or_insert_with(|| json!({}));
             if env.get("PORT").is_none() {
                 env["PORT"] = first.inside.to_string().into();
+                let message = format!(
+                    "`PORT` is set to {}, the first container port; Compose does not set it, and Ekiden would otherwise set it \
+                     to the node's port",
+                    first.inside
+                );
+                self.ask(first.at, "env", message);
             }
         }
         if !named.is_empty() {
@@ -202,16 +221,21 @@ impl App<'_> {
         let mut health = Map::new();
         for key in node.fields().unwrap_or_default() {
             self.log.taken(key);
-            let time = |node| super::forms::time(node).map(Value::from);
             let (name, value) = match key.name.as_str() {
                 "disable" if is_true(&key.node) => return,
                 "disable" => continue,
                 // The image's own check is turned off, which nobody asks here.
-                "test" if texts(&key.node) == ["NONE"] => return,
-                "test" => ("command", command(&key.node).map(Value::from)),
-                "interval" => ("every", time(&key.node)),
-                "timeout" => ("timeout", time(&key.node)),
-                "start_period" => ("grace", time(&key.node)),
+                "test"
+                    if key.node.as_written().is_none() && texts(&key.node).first().is_some_and(|it| it == "NONE") =>
+                {
+                    return;
+                }
+                "test" => ("command", self.health_command(key).map(Value::from)),
+                // Docker reads zero as its default.
+                "interval" | "timeout" | "retries" if super::forms::seconds(&key.node) == Some(0) => continue,
+                "interval" => ("every", self.health_time(key)),
+                "timeout" => ("timeout", self.health_time(key)),
+                "start_period" => ("grace", self.health_time(key)),
                 "retries" => ("fails", key.node.as_written().and_then(|it| it.parse::<u64>().ok()).map(Value::from)),
                 "start_interval" => {
                     self.log.differs(
@@ -229,18 +253,34 @@ impl App<'_> {
         }
         if health.contains_key("command") {
             self.put("health", Value::Object(health));
+        } else if node.get("test").is_none() {
+            let key = Field { name: "healthcheck".to_owned(), at: node.at, node: node.clone() };
+            self.left(
+                &key,
+                "it has no `test`, and Ekiden does not run the image's own check; add `health: { command: ... }`",
+            );
         }
     }
-}
 
-/// A check as a line for a shell.
-fn command(test: &Node) -> Option<String> {
-    let words = texts(test);
-    let words: Vec<&str> = words.iter().map(String::as_str).collect();
-    match (test.as_written(), &words[..]) {
-        (Some(line), _) => Some(line.to_owned()),
-        (None, ["CMD-SHELL", line]) => Some((*line).to_owned()),
-        (None, ["CMD", rest @ ..]) if !rest.is_empty() => shlex::try_join(rest.iter().copied()).ok(),
-        _ => None,
+    fn health_time(&mut self, key: &Field) -> Option<Value> {
+        self.whole_seconds(key).map(|it| appfile::time(it).into())
+    }
+
+    /// A check as a line for a shell.
+    fn health_command(&mut self, test: &Field) -> Option<String> {
+        let words = texts(&test.node);
+        let words: Vec<&str> = words.iter().map(String::as_str).collect();
+        match (test.node.as_written(), &words[..]) {
+            (Some(line), _) => Some(line.to_owned()),
+            (None, ["CMD-SHELL", line]) => Some((*line).to_owned()),
+            (None, ["CMD-SHELL", parts @ ..]) if !parts.is_empty() => {
+                let message =
+                    "`CMD-SHELL` takes one line, and Docker runs only the first item; the items are joined with spaces";
+                self.ask(test.at, "health", message);
+                Some(parts.join(" "))
+            }
+            (None, ["CMD", rest @ ..]) if !rest.is_empty() => shlex::try_join(rest.iter().copied()).ok(),
+            _ => None,
+        }
     }
 }

@@ -1,44 +1,49 @@
 //! A service becomes an app: one arm for each key that there is.
 
-use super::forms::{amount, is_true, items, name, pairs, seconds, texts};
+use super::Around;
+use super::budget::Budget;
+use super::forms::{amount, boolean, duration, hosts, is_true, items, name, pairs, seconds, texts};
 use super::log::Log;
-use super::mounts::SOCKET;
-use super::variables::Get;
-use crate::appfile::{Field, Node, Place};
+use super::mounts::{SOCKET, plain};
+use super::secrets::Secrets;
+use super::variables::{Lookup, Variable};
+use super::yaml::Annotations;
+use crate::appfile::{Data, Field, Node, Place};
 use api::definition::nearest;
 use serde_json::{Map, Value, json};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::PathBuf;
 
 /// What all services of a file share.
 pub(super) struct Project<'a> {
     /// The group that the apps are in, and the Docker network on which they find each other.
     pub(super) name: String,
     /// What Compose calls it, as in the names of the images that it builds.
-    pub(super) own_name: String,
-    /// Where the file is.
-    pub(super) dir: &'a Path,
-    /// The file, with its variables put in.
-    pub(super) root: &'a Node,
+    pub(super) own_name: &'a str,
+    pub(super) around: &'a Around<'a>,
+    pub(super) annotations: &'a Annotations,
+    /// The top-level `volumes`, `secrets` and `configs`, by kind and name.
+    pub(super) declared: BTreeMap<&'a str, BTreeMap<&'a str, &'a Node>>,
+    /// The services that mount each named volume.
+    pub(super) volume_users: BTreeMap<String, BTreeSet<&'a str>>,
     /// The services that become apps.
-    pub(super) services: Vec<String>,
+    pub(super) services: BTreeSet<&'a str>,
     /// Those of them that run once and end.
     pub(super) jobs: BTreeSet<String>,
-    /// By line and column, the texts into which variables were put.
-    pub(super) used: &'a BTreeMap<(usize, usize), Used>,
-    pub(super) get: Get<'a>,
-    /// The values of the secrets that apps have by now, by their names.
-    pub(super) values: RefCell<BTreeMap<String, String>>,
-    /// The text of a file beside it.
-    pub(super) read: &'a dyn Fn(&str) -> Option<String>,
+    /// The variables that were interpolated into each string.
+    pub(super) used: &'a BTreeMap<Place, Vec<Variable>>,
+    pub(super) get: Lookup<'a>,
+    pub(super) budget: &'a Budget,
+    pub(super) secrets: RefCell<Secrets>,
 }
 
-/// A text as it was before variables were put in.
-#[derive(Debug)]
-pub(super) struct Used {
-    pub(super) names: Vec<String>,
-    pub(super) written: String,
+impl Project<'_> {
+    /// Resolves a path of the Compose file, which may be relative or start with `~`.
+    pub(super) fn path(&self, written: &str) -> PathBuf {
+        let in_home = written.strip_prefix('~').and_then(|rest| Some(format!("{}/{rest}", (self.around.var)("HOME")?)));
+        plain(&self.around.dir.join(in_home.as_deref().unwrap_or(written)))
+    }
 }
 
 /// An app on its way.
@@ -52,10 +57,6 @@ pub(super) struct App<'a> {
     pub(super) parameters: Vec<(&'static str, String)>,
     /// What a person should know, by the field above which it stands; by no name above the app.
     pub(super) words: Vec<(&'static str, String)>,
-    /// The secrets that it has, and the line for a shell that gives each its value.
-    pub(super) secrets: BTreeMap<String, String>,
-    /// The files whose variables such lines have in them.
-    pub(super) files: BTreeSet<String>,
 }
 
 /// Keys that mean an option of Docker of which there may be several, each a text.
@@ -173,13 +174,14 @@ impl<'a> App<'a> {
             fields: Map::new(),
             parameters: Vec::new(),
             words: Vec::new(),
-            secrets: BTreeMap::new(),
-            files: BTreeSet::new(),
         };
         for key in node.fields().unwrap_or_default() {
             if !key.name.starts_with("x-") {
                 app.log.taken(key);
                 app.key(key, node);
+                if LEFT.iter().all(|it| it.0 != key.name) {
+                    app.report_values(&key.name, &key.node);
+                }
             }
         }
         if app.is_job() {
@@ -197,6 +199,10 @@ impl<'a> App<'a> {
         let node = &key.node;
         match key.name.as_str() {
             _ if node.is_null() => {}
+            "tty" | "init" | "read_only" | "privileged" if boolean(node).is_none() => self.not_understood(key),
+            "deploy" | "healthcheck" | "logging" | "ulimits" if node.fields().is_none() => self.not_understood(key),
+            "image" | "user" | "working_dir" if node.as_written().is_none() => self.not_understood(key),
+            "user" | "working_dir" | "stop_signal" if node.as_written() == Some("") => {}
             "image" => self.put_text("image", node),
             "build" => self.build(key, service),
             "user" => self.put_text("user", node),
@@ -217,14 +223,14 @@ impl<'a> App<'a> {
             "labels" => self.labels(node),
             "restart" => self.restart(key),
             "logging" => self.logging(node),
-            "stop_grace_period" => match seconds(node) {
+            "stop_grace_period" => match self.whole_seconds(key) {
                 Some(it) => self.put("taskKillGracePeriodSeconds", it),
                 None => self.not_understood(key),
             },
             "working_dir" => self.option("workdir", node),
             "init" | "read_only" | "privileged" if !is_true(node) => {}
-            "init" => self.option("init", node),
-            "read_only" => self.option("read-only", node),
+            "init" => self.parameters.push(("init", "true".to_owned())),
+            "read_only" => self.parameters.push(("read-only", "true".to_owned())),
             "shm_size" | "memswap_limit" => self.size(key),
             "pids_limit" => match node.as_written() {
                 Some("-1" | "0") => {}
@@ -236,7 +242,7 @@ impl<'a> App<'a> {
                 }
                 _ => self.option("oom-score-adj", node),
             },
-            "extra_hosts" => self.named("add-host", node, ':'),
+            "extra_hosts" => hosts(node).iter().for_each(|it| self.option("add-host", it)),
             "sysctls" => self.sysctls(node),
             "ulimits" => self.ulimits(node),
             "container_name" => {
@@ -299,13 +305,30 @@ impl<'a> App<'a> {
         self.parameters.extend(node.as_written().map(|it| (option, it.to_owned())));
     }
 
-    /// The same of a map, an option for each entry.
-    fn named(&mut self, option: &'static str, node: &Node, between: char) {
-        for it in pairs(node) {
-            for value in texts(&it.node) {
-                self.parameters.push((option, format!("{}{between}{value}", it.name)));
-            }
+    /// The entries of a map of strings, or of a list of `NAME=value`. Entries of any other shape are reported.
+    pub(super) fn strings(&mut self, name: &str, node: &Node) -> Vec<Field> {
+        let mut wrong: Vec<Place> = match &node.data {
+            Data::List(items) => items.iter().filter(|it| it.as_written().is_none()).map(|it| it.at).collect(),
+            _ => Vec::new(),
+        };
+        let is_valid = |it: &Field| !it.name.is_empty() && (it.node.is_null() || it.node.as_written().is_some());
+        let (valid, invalid): (Vec<_>, Vec<_>) = pairs(node).into_iter().partition(is_valid);
+        wrong.extend(invalid.iter().map(|it| it.at));
+        for at in wrong {
+            let message = "expected `NAME: value` in a map or `NAME=value` in a list";
+            self.words.push(("", format!("An entry of `{name}` is left out: {message}.")));
+            self.log.left(at, message);
         }
+        valid
+    }
+
+    /// A duration, with a remark if it has to be rounded up.
+    pub(super) fn whole_seconds(&mut self, key: &Field) -> Option<u64> {
+        let seconds = seconds(&key.node)?;
+        if duration(&key.node).is_some_and(|it| it.subsec_nanos() > 0) {
+            self.log.differs(key.at, format!("it is rounded up to {seconds}s, because Ekiden counts whole seconds"));
+        }
+        Some(seconds)
     }
 
     /// The app file says nothing of it, and names it for whoever reads that.
@@ -343,7 +366,7 @@ impl<'a> App<'a> {
 
     fn dependencies(&mut self, node: &Node) {
         let (there, gone): (Vec<_>, Vec<_>) =
-            pairs(node).into_iter().partition(|it| self.project.services.contains(&it.name));
+            pairs(node).into_iter().partition(|it| self.project.services.contains(it.name.as_str()));
         for it in gone {
             self.log.differs(it.at, format!("`{}` is no app of this file, so nobody waits for it", it.name));
         }
@@ -354,8 +377,9 @@ impl<'a> App<'a> {
     }
 
     pub(super) fn labels(&mut self, node: &Node) {
+        let entries = self.strings("labels", node);
         let labels = self.fields.entry("labels").or_insert_with(|| json!({}));
-        for it in pairs(node) {
+        for it in entries {
             labels[it.name] = it.node.as_written().unwrap_or_default().into();
         }
     }
@@ -379,7 +403,12 @@ impl<'a> App<'a> {
             self.log.taken(key);
             match key.name.as_str() {
                 "driver" => self.option("log-driver", &key.node),
-                "options" => self.named("log-opt", &key.node, '='),
+                "options" => {
+                    for it in self.strings("options", &key.node) {
+                        self.parameters
+                            .extend(it.node.as_written().map(|value| ("log-opt", format!("{}={value}", it.name))));
+                    }
+                }
                 _ => self.other(&key.name, key),
             }
         }
@@ -399,7 +428,7 @@ impl<'a> App<'a> {
     }
 
     fn sysctls(&mut self, node: &Node) {
-        for it in pairs(node) {
+        for it in self.strings("sysctls", node) {
             if it.name.starts_with("net.") {
                 self.parameters.push(("sysctl", format!("{}={}", it.name, it.node.as_written().unwrap_or_default())));
             } else {

@@ -1,6 +1,7 @@
 //! Compose files and what becomes of them, as tables.
 
 use super::*;
+use crate::text::input;
 use serde_json::{Value, json};
 
 /// Files beside a compose file.
@@ -13,8 +14,13 @@ fn import_of(text: &str, files: Files<'_>, profiles: &[&str]) -> Result<Import, 
         dir: Path::new("/home/anna/shop"),
         name: None,
         profiles: &profiles,
+        env_files: &[],
+        secret_names: &[],
+        import_command: "ekiden secret import --from compose.yaml",
         var: &|name| (name == "HOME").then(|| "/home/anna".to_owned()),
-        read: &|name| files.iter().find(|it| it.0 == name).map(|it| it.1.to_owned()),
+        read: &|path| {
+            files.iter().find(|it| path.ends_with(it.0)).map(|it| it.1.into()).ok_or(ErrorKind::NotFound.into())
+        },
     };
     import(text, &around)
 }
@@ -47,14 +53,16 @@ fn a_web_app_with_a_worker_and_a_database() {
     }
     assert_eq!(import.text, std::fs::read_to_string(file).unwrap());
     assert!(!import.text.contains("hush"), "what stands in .env stands in no other file");
-    assert_eq!(
-        import.secrets,
-        [
-            "set -a; . ./.env",
-            "printf %s \"postgres://app:${DB_PASSWORD}@db:5432/app\" | ekiden secret set shop/database-url",
-            "printf %s \"${DB_PASSWORD}\" | ekiden secret set shop/db-password",
-        ]
-    );
+    assert_eq!(secrets(&import), ["database-url=postgres://app:hush@db:5432/app", "db-password=hush"]);
+}
+
+/// Each secret as `name=value`.
+fn secrets(import: &Import) -> Vec<String> {
+    let show = |it: &Secret| match &it.source {
+        SecretSource::Text(text) => format!("{}={text}", it.name),
+        other => format!("{}={other:?}", it.name),
+    };
+    import.secrets.iter().map(show).collect()
 }
 
 /// Keys of which an app file says nothing.
@@ -130,7 +138,7 @@ fn keys_mean_what_they_mean_in_compose() {
         &json!({ "parameters": ["entrypoint=sh"], "args": ["-c", "echo 1"] }),
     );
     check("environment: [A=b=c, NO=no]", &json!({ "env": { "A": "b=c", "NO": "no" } }));
-    check("environment: { V: 1.10, ON: true }", &json!({ "env": { "V": "1.10", "ON": "true" } }));
+    check("environment: { V: 1.10, ON: true }", &json!({ "env": { "V": "1.1", "ON": "true" } }));
     check("mem_limit: 1g\ncpus: 0.5", &json!({ "mem": 1024, "cpus": 0.5 }));
     check(
         "stop_grace_period: 1m30s\nuser: 1000:1000",
@@ -204,7 +212,7 @@ services:
     assert_eq!(web["args"], json!(["serve"]));
     let token = json!({ "secret": "api-token" });
     assert_eq!(web["env"], json!({ "A": "1", "C": "3", "API_TOKEN": token, "B": "2", "PORT": "80" }));
-    assert_eq!(import.secrets, ["set -a; . ./web.env", "printf %s \"$API_TOKEN\" | ekiden secret set shop/api-token"]);
+    assert_eq!(secrets(&import), ["api-token=hush"]);
 }
 
 #[test]
@@ -223,7 +231,7 @@ services:
     let said = said(&import);
     for expect in [
         "5:14 Differs services.web.labels.0: `BUILD` is set nowhere",
-        "8:35 Differs services.db.environment.POSTGRES_PASSWORD: `POSTGRES_PASSWORD` stands in clear",
+        "8:35 Differs services.db.environment.POSTGRES_PASSWORD: `POSTGRES_PASSWORD` is in plain text",
         "9:3 Left services.admin: it is in the profile tools: `--profile tools` takes it over",
     ] {
         assert!(said.iter().any(|it| it.starts_with(expect)), "expected {expect}\nseen {said:#?}");
@@ -247,4 +255,139 @@ fn what_nobody_can_read_is_refused_where_it_stands() {
         let faults = import_of(text, &[], &[]).unwrap_err();
         assert!(faults[0].line("f").starts_with(expect), "{faults:#?}");
     }
+}
+
+#[test]
+fn unusual_forms_are_read_like_compose() {
+    check("entrypoint: ''\ncommand: sleep 1", &json!({ "parameters": ["entrypoint=sleep"], "args": ["1"] }));
+    check("tty: yes\ninit: 'On'\nread_only: N", &json!({ "parameters": ["init=true"], "tty": true }));
+    check("labels: ['a:b=c', d]", &json!({ "labels": { "a:b": "c", "d": "" } }));
+    check("extra_hosts: ['a=[::1]', 'b:::2']", &json!({ "parameters": ["add-host=a:::1", "add-host=b:::2"] }));
+    check("mem_limit: 0\nuser: ''\nports: !reset [80]", &json!({}));
+    check(
+        "volumes: ['/a:/x:ro', '/b:/x/:ro,rw']",
+        &json!({ "volumes": [{ "containerPath": "/x/", "hostPath": "/b", "mode": "RW" }] }),
+    );
+    for value in ["a\n\n", " a\nb", "\n", "a\r\n# b\n", "\u{85}\u{7f}", "a \n", "null", "- a: b"] {
+        let yaml = json!(value).to_string().replace('\u{85}', "\\N").replace('\u{7f}', "\\x7f");
+        check(&format!("environment: {{ V: {yaml} }}"), &json!({ "env": { "V": value } }));
+    }
+}
+
+#[test]
+fn differences_are_reported_with_their_line() {
+    for (key, expected) in [
+        ("command: migrate && serve", "from the first unquoted `&`"),
+        ("command: echo\u{a0}a", "a no-break space"),
+        ("command: echo 'a", "balanced quotes"),
+        ("entrypoint: []", "the image's entrypoint is not cleared"),
+        ("environment: { V: 1.10 }", "reads the unquoted `1.10` as `1.1`"),
+        ("environment: [{ A: b }]", "expected `NAME: value`"),
+        ("labels: { a: [b] }", "expected `NAME: value`"),
+        ("tty: maybe", "`maybe` is not understood"),
+        ("healthcheck: { interval: 5s }", "it has no `test`"),
+        ("stop_grace_period: 1.5s", "rounded up to 2s"),
+        ("volumes: ['/a:/a:z']", "the mount option `z` is not kept"),
+        ("env_file: gone.env", "gone.env does not exist"),
+    ] {
+        let said = said(&imported(&format!("services:\n  web:\n    image: x\n    {key}\n"), &[], &[]));
+        assert!(said.iter().any(|it| it.starts_with("4:") && it.contains(expected)), "{key}: {said:#?}");
+    }
+}
+
+#[test]
+fn extends_honors_reset_and_override() {
+    let text = "
+services:
+  base: { image: x, user: u, tty: true, environment: { A: a, B: b }, labels: { a: b } }
+  web: { extends: base, user: null, tty: !reset null, environment: { A: !reset null }, labels: !override { c: d } }
+";
+    let web = apps(&imported(text, &[(".env", "A=outside")], &[])).remove(1);
+    let seen = json!([web["user"], web["tty"], web["env"], web["labels"]]);
+    assert_eq!(seen, json!(["u", null, { "B": "b" }, { "c": "d" }]));
+}
+
+#[test]
+fn different_values_never_share_a_secret() {
+    let text = "
+services:
+  a: { image: x, env_file: a.env, secrets: [db_password], configs: [db_password] }
+  b: { image: x, env_file: b.env }
+  c: { image: x, env_file: a.env }
+secrets: { db_password: { environment: OTHER } }
+configs: { db_password: { content: 'x${OTHER}' } }
+";
+    let import = imported(text, &[(".env", "OTHER=o"), ("a.env", "DB_PASSWORD=a"), ("b.env", "DB_PASSWORD=b")], &[]);
+    assert_eq!(secrets(&import), ["a-db-password=xo", "a-db-password-3=a", "b-db-password=b", "db-password=o"]);
+    let used: Vec<Value> = apps(&import).iter().map(|it| it["env"]["DB_PASSWORD"]["secret"].clone()).collect();
+    assert_eq!(used, ["a-db-password-3", "b-db-password", "a-db-password-3"]);
+}
+
+#[test]
+fn no_outside_value_reaches_the_app_file_unannounced() {
+    let dotenv = [(".env", "DB_PASSWORD=hush\nDERIVED=x${DB_PASSWORD}\nPLAIN=hush\n"), ("web.env", "V=$DERIVED")];
+    for key in [
+        "user: $V",
+        "command: [run, $V]",
+        "entrypoint: run $V",
+        "labels: [a=$V]",
+        "healthcheck: { test: [CMD, $V] }",
+        "logging: { options: { a: $V } }",
+        "volumes: ['/$V:/a']",
+        "cap_add: [$V]",
+        "deploy: { labels: { a: $V } }",
+    ] {
+        for name in ["DB_PASSWORD", "DERIVED", "PLAIN"] {
+            let text = format!("services:\n  web:\n    image: x\n    {}\n", key.replace("$V", &format!("${name}")));
+            let import = imported(&text, &dotenv, &[]);
+            let has_remark = said(&import).iter().any(|it| it.contains(&format!("`{name}` from .env is copied")));
+            let is_listed = import.copied.get(".env").is_some_and(|it| it.contains(name));
+            assert_eq!((has_remark, is_listed), (name != "PLAIN", name == "PLAIN"), "{name} in {key}");
+        }
+    }
+    let import = imported("services: { web: { image: x, env_file: web.env, environment: [DERIVED] } }", &dotenv, &[]);
+    assert_eq!(secrets(&import), ["derived=xhush", "v=xhush"]);
+    assert!(!import.text.contains("hush"));
+}
+
+/// Repeats a line, with `#` replaced by its number and `%` by the number before it.
+fn numbered(count: usize, line: &str) -> String {
+    (1..=count).map(|it| line.replace('#', &it.to_string()).replace('%', &(it - 1).to_string())).collect()
+}
+
+#[test]
+fn exceeding_a_limit_is_a_plain_error() {
+    let aliases = numbered(9, "a#: &a# [*a%, *a%, *a%, *a%, *a%, *a%, *a%, *a%]\n");
+    for (text, expected) in [
+        (format!("a: {}{}", "[".repeat(64), "]".repeat(64)), input::too_deep("lists and maps")),
+        (format!("a: {}", "[".repeat(20_000)), input::too_deep("lists and maps")),
+        (format!("a0: &a0 x\n{}", numbered(70, "a#: &a# [*a%]\n")), input::too_deep("lists and maps")),
+        (format!("a0: &a0 x\n{aliases}"), input::too_many_values()),
+        (format!("a0: &a0 {}\n{aliases}", "x".repeat(10_000)), input::too_much_text()),
+        (
+            format!("services:\n  s0: {{ image: x }}\n{}", numbered(70, "  s#: { extends: s% }\n")),
+            input::too_deep("`extends` references"),
+        ),
+    ] {
+        assert_eq!(import_of(&text, &[], &[]).unwrap_err()[0].what, expected);
+    }
+}
+
+#[test]
+fn work_grows_linearly_with_the_number_of_services() {
+    let measure = |count| {
+        let service = "  s#: { extends: s0, volumes: ['v#:/a', 'all:/b'], secrets: [k#], \
+                       depends_on: { s%: { condition: service_started } } }\n";
+        let text = format!(
+            "services:\n  s0: {{ image: x }}\n{}volumes:\n{}secrets:\n{}",
+            numbered(count, service),
+            numbered(count, "  v#:\n"),
+            numbered(count, "  k#: { file: k }\n")
+        );
+        let mut size = 0;
+        (Node::count_visits(|| size = imported(&text, &[], &[]).text.len()), size)
+    };
+    let (small, large) = (measure(20), measure(200));
+    assert!(large.0 < 11 * small.0, "map entries visited: {} and {}", small.0, large.0);
+    assert!(large.1 < 11 * small.1, "size of the app file: {} and {}", small.1, large.1);
 }

@@ -1,6 +1,6 @@
 //! The app file that a compose file becomes, with a word where a person has something to decide.
 
-use crate::appfile::{in_order, to_yaml};
+use crate::appfile::{in_order, parse, to_yaml};
 use serde_json::{Map, Value, json};
 use std::fmt::Write as _;
 
@@ -20,7 +20,13 @@ pub(super) struct Written {
 }
 
 /// The text of the app file.
-pub(super) fn write(source: &str, project: &str, apps: &[Written], secrets: &[String], left: &[String]) -> String {
+pub(super) fn write(
+    source: &str,
+    project: &str,
+    apps: &[Written],
+    import_command: Option<&str>,
+    left: &[String],
+) -> String {
     let mut text = String::new();
     comment(
         &mut text,
@@ -39,11 +45,11 @@ pub(super) fn write(source: &str, project: &str, apps: &[Written], secrets: &[St
         );
         comment(&mut text, 0, &what);
     }
-    if !secrets.is_empty() {
-        comment(&mut text, 0, "\nBefore the first deployment its secrets need their values:");
-        text.extend(secrets.iter().map(|it| format!("#   {it}\n")));
+    if let Some(command) = import_command {
+        comment(&mut text, 0, "\nSet its secrets before the first deployment:");
+        let _ = writeln!(text, "#   {}", crate::text::line(command));
     }
-    let _ = write!(text, "\nproject: {project}\n");
+    let _ = write!(text, "\nproject: {}\n", name(project));
     let mut defaults = json!({});
     for (name, value) in DEFAULTS {
         if apps.iter().any(|it| !it.fields.contains_key(name)) {
@@ -58,21 +64,48 @@ pub(super) fn write(source: &str, project: &str, apps: &[Written], secrets: &[St
     text.push_str("\napps:\n");
     for app in apps {
         words(&mut text, 2, app, "");
-        let _ = writeln!(text, "  {}:", app.name);
+        let _ = writeln!(text, "  {}:", name(&app.name));
         for (field, value) in in_order(app.fields.clone()) {
             words(&mut text, 4, app, &field);
-            // As it would stand in a whole file.
-            let whole = to_yaml(&json!({ "apps": { "app": { field: value } } }));
-            text.extend(whole.split_inclusive('\n').skip(2));
+            text.push_str(&app_field(&field, &value));
         }
         text.push('\n');
     }
     for it in left {
         comment(&mut text, 0, it);
     }
-    text.truncate(text.trim_end().len());
+    text.truncate(text.trim_end_matches('\n').len());
     text.push('\n');
     text
+}
+
+/// Quotes a name that YAML would read as something other than a string.
+fn name(name: &str) -> String {
+    let is_plain = name.starts_with(|it: char| it.is_ascii_lowercase()) && !matches!(name, "null" | "true" | "false");
+    if is_plain { name.to_owned() } else { format!("\"{name}\"") }
+}
+
+/// One field of an app, indented for its place in the file.
+fn app_field(field: &str, value: &Value) -> String {
+    let whole = json!({ "apps": { "app": { field: value } } });
+    let yaml = to_yaml(&whole);
+    // A block scalar can depend on the blank lines that follow it. JSON is unambiguous wherever it stands.
+    let is_stable =
+        |ending: &&str| parse(&format!("{}{ending}", yaml.trim_end())).is_ok_and(|it| it.to_json() == whole);
+    let endings: &[&str] = if yaml.contains(['|', '>']) { &["\n", "\n\n"] } else { &["\n"] };
+    if endings.iter().all(is_stable) {
+        return yaml.trim_end().split_inclusive('\n').skip(2).chain(["\n"]).collect();
+    }
+    let mut line = format!("    {field}: ");
+    for character in value.to_string().chars() {
+        if character.is_control() || matches!(character, '\u{2028}' | '\u{2029}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}')
+        {
+            let _ = write!(line, "\\u{:04x}", u32::from(character));
+        } else {
+            line.push(character);
+        }
+    }
+    line + "\n"
 }
 
 fn words(text: &mut String, indent: usize, app: &Written, field: &str) {
@@ -90,7 +123,7 @@ fn comment(text: &mut String, indent: usize, what: &str) {
                 let _ = write!(text, "\n{begin}");
                 width = begin.len();
             }
-            let _ = write!(text, " {word}");
+            let _ = write!(text, " {}", crate::text::line(word));
             width += word.chars().count() + 1;
         }
         text.push('\n');

@@ -4,10 +4,12 @@ mod begin;
 mod compose;
 mod dockerfile;
 mod folder;
+pub(super) mod project;
 
 use crate::error::{Error, Kind, Result};
 use crate::file;
 use crate::session::Session;
+use crate::text;
 use begin::Begin;
 use clap::Args;
 use compose::Compose;
@@ -64,6 +66,14 @@ impl Init {
             return self.folder.run(self, session);
         }
         self.begin.run(self, session)
+    }
+
+    /// The command that deploys the app file.
+    fn deploy_command(&self) -> String {
+        if file::NAMES.contains(&self.file.as_str()) {
+            return "ekiden deploy --wait".to_owned();
+        }
+        format!("ekiden deploy {} --wait", text::shell_path(&self.file))
     }
 
     /// Writes the app file, or prints it where that is wanted; false then.

@@ -1,5 +1,6 @@
 //! `ekiden secret`: values that apps have, and that nobody reads.
 
+mod import;
 mod list;
 mod rm;
 mod set;
@@ -15,6 +16,8 @@ use clap::Subcommand;
 pub enum Secret {
     /// Give a secret a value, from stdin or a file
     Set(set::Set),
+    /// Set the secrets of a Compose project from its .env, env files and secret files
+    Import(import::Import),
     /// List secrets and who has them; never a value
     #[command(alias = "ls")]
     List(list::List),
@@ -29,6 +32,7 @@ impl Secret {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         match self {
             Self::Set(it) => it.run(session).await,
+            Self::Import(it) => it.run(session).await,
             Self::List(_) => list::List::run(session).await,
             Self::Versions(it) => it.run(session).await,
             Self::Rm(it) => it.run(session).await,

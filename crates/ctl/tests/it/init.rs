@@ -1,5 +1,7 @@
 //! What a user sees of `ekiden init` from a compose file and from a template.
 
+mod compose_files;
+
 use crate::fake::wire::*;
 use crate::fake::{Fake, User, check, check_started};
 use serde_json::json;
@@ -30,6 +32,7 @@ async fn a_compose_file_is_taken_over_and_deployed() {
         &user.run("", "init --from compose.yaml").await,
         "
 -- stderr
+! compose.yaml:5:13: services.web.ports.0: `PORT` is set to 8080, the first container port; Compose does not set it, and Ekiden would otherwise set it to the node's port
 ✗ compose.yaml:6:5: services.web.privileged is left out: it gives the node away; where an operator allows `privileged`, `container: { docker: { privileged: true } }`
 ekiden.yaml is written, with 1 app; `ekiden deploy --wait` makes it so
 -- exit 0
@@ -62,6 +65,15 @@ async fn who_only_looks_is_told_of_every_key() {
         &user.run("", "init --from gone.yaml").await,
         "-- stderr\nerror: cannot read gone.yaml: No such file or directory (os error 2)\n-- exit 66\n",
     );
+}
+
+#[tokio::test]
+async fn printed_commands_quote_their_paths() {
+    let (_dir, user) = user(COMPOSE);
+    let seen = user.run("", "init --template worker it's --name hello").await;
+    assert!(seen.contains(r"  cd 'it'\''s' && docker build"), "{seen}");
+    let seen = user.run("", "init --from compose.yaml --file a;b.yaml").await;
+    assert!(seen.contains("`ekiden deploy 'a;b.yaml' --wait`"), "{seen}");
 }
 
 #[tokio::test]

@@ -5,10 +5,8 @@
 # there are several, have Docker make a network of that name before that spans them, or call an app by its name in
 # Consul, such as `web-shop.service.consul`.
 #
-# Before the first deployment its secrets need their values:
-#   set -a; . ./.env
-#   printf %s "postgres://app:${DB_PASSWORD}@db:5432/app" | ekiden secret set shop/database-url
-#   printf %s "${DB_PASSWORD}" | ekiden secret set shop/db-password
+# Set its secrets before the first deployment:
+#   ekiden secret import --from compose.yaml
 
 project: shop
 # Of this the compose file says nothing: `ekiden top` shows what they need.
@@ -30,6 +28,8 @@ apps:
     # Without a health check an instance counts as soon as it runs: `health: { http: / }` asks it first.
     ports:
       http: {port: 3000, host: 0}
+    # `PORT` is set to 3000, the first container port; Compose does not set it, and Ekiden would otherwise set it to
+    # the node's port.
     env:
       DATABASE_URL: {secret: database-url}
       REDIS_HOST: cache
@@ -70,7 +70,8 @@ apps:
 
   cache:
     image: redis:8-alpine
-    ports: {port-6379: 6379}
+    ports:
+      port-6379: {port: 6379, host: false}
     container:
       docker:
         parameters:

@@ -3,7 +3,7 @@
 use super::{Init, dockerfile::Dockerfile};
 use crate::error::{Error, Kind, Result};
 use crate::session::Session;
-use crate::text;
+use crate::text::{self, input};
 use clap::Args;
 use std::fmt::Write as _;
 
@@ -29,8 +29,8 @@ const COMPOSE: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yaml"
 
 impl Begin {
     pub(super) fn run(&self, init: &Init, session: &mut Session<'_>) -> Result<()> {
-        let dockerfile = match std::fs::read_to_string(session.path("Dockerfile")) {
-            Ok(text) => Dockerfile::read(&text),
+        let dockerfile = match std::fs::File::open(session.path("Dockerfile")).and_then(input::read) {
+            Ok(bytes) => Dockerfile::read(&input::decode(&bytes).text),
             Err(_) => Dockerfile::default(),
         };
         let id = match &init.id {
@@ -40,7 +40,7 @@ impl Begin {
         if !init.save(session, &self.write(&id, &dockerfile))? {
             return Ok(());
         }
-        session.note(&format!("{} is written; `ekiden deploy --wait` makes it so", init.file));
+        session.note(&format!("{} is written; `{}` makes it so", init.file, init.deploy_command()));
         if self.image.is_none() {
             session.note("its image is a guess: name the one that you build");
         }
