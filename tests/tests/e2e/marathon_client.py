@@ -81,6 +81,7 @@ def main(url, image):
     kills(client, settled(client, 2))
     refusals(client, image)
     deployments(client, image)
+    changes_as_soon_as_healthy(client, image)
 
     client.delete_app(APP, force=True)
     eventually("the app is gone", lambda: client.list_apps() == [] and client.list_deployments() == [])
@@ -240,6 +241,22 @@ def deployments(client, image):
     assert "deploymentId" in client.delete_deployment(deployment.id)
     eventually("it is taken back", lambda: [it.id for it in client.list_apps()] == [APP])
     eventually("nothing is under way", lambda: client.list_deployments() == [])
+
+
+def changes_as_soon_as_healthy(client, image):
+    """A script that waits only for healthy instances is not locked out while the deployment waits out min_live."""
+    eager = "/client/eager"
+
+    def healthy(instances):
+        eventually(f"{instances} healthy instances", lambda: client.get_app(eager).tasks_healthy == instances)
+
+    client.create_app(eager, app(image, instances=1, labels={"EKIDEN_MIN_LIVE": "5"}))
+    healthy(1)
+    client.scale_app(eager, instances=2)
+    healthy(2)
+    client.update_app(eager, MarathonApp(env={"GREETING": "again"}))
+    client.delete_app(eager, force=True)
+    eventually("all deployments have ended", lambda: client.list_deployments() == [])
 
 
 def listen(url, events):
