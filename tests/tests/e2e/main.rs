@@ -16,6 +16,7 @@ mod browser;
 mod clients;
 mod containers;
 mod data;
+mod databases;
 mod demo_path;
 mod deploys;
 mod discovery;

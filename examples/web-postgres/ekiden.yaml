@@ -1,0 +1,59 @@
+project: notes
+
+# The apps share one Docker network, on which they reach `db` and `redis` by their host names.
+defaults:
+  network: notes
+  cpus: 0.1
+  mem: 256MiB
+
+# The settings that the web app, the worker and the nightly job share.
+x-app: &app
+  image: notes:1
+  secrets: { password: { source: notes/db-password } }
+  env:
+    PGHOST: db
+    PGUSER: notes
+    PGDATABASE: notes
+    PGPASSWORD: { secret: password }
+    REDIS_URL: redis://redis
+  dependencies: [db, redis]
+
+apps:
+  web:
+    <<: *app
+    instances: 2
+    ports: { http: { port: 8000, host: 0 } }
+    health: { http: /healthz, every: 5s, delay: 1s }
+    # Runs before the first instance of each new version. If it fails, the old version keeps running.
+    release: [python, migrate.py]
+
+  worker:
+    <<: *app
+    run: [python, worker.py]
+
+  report:
+    <<: *app
+    run: [python, report.py]
+    job: { schedule: "30 3 * * *" }
+
+  db:
+    image: postgres:17
+    mem: 512MiB
+    secrets: { password: { source: notes/db-password } }
+    env: { POSTGRES_USER: notes, POSTGRES_DB: notes, POSTGRES_PASSWORD: { secret: password } }
+    volumes: { data: { path: /var/lib/postgresql/data, size: 1GiB } }
+    # The image's temporary setup server does not listen on 127.0.0.1, so these lines wait for the real one.
+    health: { command: pg_isready -q -h 127.0.0.1, every: 5s, delay: 1s }
+    data:
+      dump: pg_dump -U notes --format custom notes
+      restore: >-
+        until pg_isready -q -h 127.0.0.1; do sleep 0.2; done;
+        pg_restore -U notes --clean --if-exists --single-transaction --dbname notes
+    container: { docker: { parameters: [{ key: hostname, value: db }] } }
+
+  redis:
+    image: redis:7
+    run: [redis-server, --appendonly, "yes"]
+    volumes: { data: { path: /data, size: 100MiB } }
+    health: { command: redis-cli ping | grep -q PONG, every: 5s, delay: 1s }
+    container: { docker: { parameters: [{ key: hostname, value: redis }] } }

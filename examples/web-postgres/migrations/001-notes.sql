@@ -1,0 +1,5 @@
+CREATE TABLE notes (
+    title text PRIMARY KEY,
+    body text NOT NULL,
+    words integer
+);

@@ -1,0 +1,6 @@
+//! Apps with real PostgreSQL, MariaDB and Redis, in images that `scripts/stack-images` builds.
+
+mod documented;
+mod project;
+mod web_postgres;
+mod writer;

@@ -1,0 +1,69 @@
+//! A cluster with a project directory, used through the CLI.
+
+use crate::harness::ekiden::{Said, verb_in};
+use crate::harness::process::{run, says};
+use crate::harness::tools::skip;
+use crate::harness::{Dev, Tool, have};
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+
+/// A path in the repository.
+pub(super) fn repository(path: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
+}
+
+/// Replaces text that must be there, so that a change to an example cannot disable part of a test.
+#[track_caller]
+pub(super) fn replace(text: &str, from: &str, to: &str) -> String {
+    assert!(text.contains(from), "`{from}` is not in:\n{text}");
+    text.replace(from, to)
+}
+
+pub(super) struct Project {
+    pub(super) dev: Dev,
+}
+
+impl Project {
+    /// Builds the images and starts a cluster. Returns `None` if the test must be skipped.
+    pub(super) fn start() -> Option<Self> {
+        static BUILT: OnceLock<String> = OnceLock::new();
+        let has_apt = || run("sh", &["-c", "command -v apt-get"]).status.success();
+        if !(have(&[Tool::Docker]) && (has_apt() || skip("the database images are built with apt-get"))) {
+            return None;
+        }
+        BUILT.get_or_init(|| says(repository("scripts/stack-images"), &[]));
+        Some(Self { dev: Dev::start(&[]) })
+    }
+
+    /// Runs a command in the project directory and checks its exit code.
+    #[track_caller]
+    pub(super) fn exits(&self, code: i32, args: &[&str]) -> Said {
+        let said = verb_in(&self.dev.cluster(), &self.dev.scratch.path(""), args);
+        assert_eq!(said.code, code, "ekiden {}\n{}{}", args.join(" "), said.out, said.err);
+        said
+    }
+
+    /// Runs a command that must succeed, given as words separated by spaces, and returns its output.
+    #[track_caller]
+    pub(super) fn run(&self, line: &str) -> String {
+        self.exits(0, &line.split(' ').collect::<Vec<_>>()).out.trim().to_owned()
+    }
+
+    /// Runs a shell line in an app's container and returns its output.
+    #[track_caller]
+    pub(super) fn shell(&self, app: &str, line: &str) -> String {
+        self.exits(0, &["exec", app, "--", "sh", "-c", line]).out.trim().to_owned()
+    }
+
+    pub(super) fn set_secret(&self, path: &str) {
+        self.dev.scratch.write("password", "correct horse");
+        self.run(&format!("secret set {path} --file password"));
+    }
+
+    /// Deploys an app file and checks the exit code.
+    #[track_caller]
+    pub(super) fn deploy(&self, code: i32, file: &str) -> Said {
+        self.dev.scratch.write("ekiden.yaml", file);
+        self.exits(code, &["deploy", "--wait", "--timeout", "3m"])
+    }
+}
