@@ -77,10 +77,8 @@ impl Answerer {
     }
 
     async fn tell_image(&self, query: &ImageQuery, mut link: Link<Stream>) -> Result<(), Error> {
-        let answer = match self.docker.digest(&query.name, query.login.as_ref()).await {
-            Ok(digest) => digest.map(ImageAnswer::Digest),
-            Err(reason) => Some(ImageAnswer::Failed { reason: reason.to_string() }),
-        };
+        let answer =
+            Some(self.docker.resolve(&query.name, query.login.as_ref()).await).filter(|it| *it != ImageAnswer::End);
         for answer in answer.iter().chain([&ImageAnswer::End]) {
             timeout(TAKEN_WITHIN, link.send(answer)).await.map_err(|_| Error::TooSlow)??;
         }

@@ -1,6 +1,7 @@
 //! What an operator says to an agent: [`Args`] as written, [`Config`] as meant. `deploy/config/agent.toml` documents
 //! every key.
 
+mod image_gc;
 mod resources;
 
 use crate::fetch::{self, FetchConfig, Reach};
@@ -12,6 +13,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+pub use image_gc::ImageGcConfig;
 pub use resources::{ReserveArgs, ResourceArgs};
 
 /// What an operator wrote: `agent.toml`. Every key that is left out has a default, but `servers`.
@@ -88,6 +90,14 @@ pub struct DockerArgs {
     pub log_max_mib: Option<u64>,
     /// From so many percent of Docker's disk on nothing new starts; 85. 100: that does not matter.
     pub disk_max_percent: Option<u8>,
+    /// containerd's data directory, whose disk is measured too; detected if Docker uses the containerd image store.
+    pub containerd_root: Option<PathBuf>,
+    /// Whether the agent removes unused images that it pulled; true.
+    pub image_gc: Option<bool>,
+    /// How many hours an unused image is kept; 168. 0 disables removal by age.
+    pub image_max_age_hours: Option<u64>,
+    /// The disk usage at which unused images are removed regardless of age; `disk_max_percent` minus 10. 100 disables that.
+    pub image_gc_percent: Option<u8>,
 }
 
 /// Files that apps have fetched before they start.
@@ -165,6 +175,10 @@ pub struct Config {
     pub log_max_mib: Option<u64>,
     /// From so many percent of Docker's disk on nothing new starts.
     pub disk_max_percent: u8,
+    /// containerd's data directory, if the operator set it.
+    pub containerd_root: Option<PathBuf>,
+    /// When unused images are removed.
+    pub image_gc: ImageGcConfig,
     /// What the machine offers.
     pub capacity: Resources,
     /// The host ports it offers.
@@ -258,12 +272,18 @@ impl Args {
         if self.docker.disk_max_percent.is_some_and(|it| !(10..=100).contains(&it)) {
             return Err(bad("docker.disk_max_percent", "must be from 10 to 100".to_owned()));
         }
+        if let Some(path) = self.docker.containerd_root.as_ref().filter(|it| !it.is_absolute()) {
+            return Err(bad("docker.containerd_root", format!("'{}' is not an absolute path", path.display())));
+        }
+        let disk_max_percent = self.docker.disk_max_percent.unwrap_or(85);
         let attributes = resources::with_profile(self.attributes, self.profile, self.price_per_hour)?;
         let snapshots = data_dir.join("snapshots").display().to_string();
         Ok(Config {
             grants,
             log_max_mib: self.docker.log_max_mib,
-            disk_max_percent: self.docker.disk_max_percent.unwrap_or(85),
+            disk_max_percent,
+            containerd_root: self.docker.containerd_root.clone(),
+            image_gc: self.docker.check_image_gc(disk_max_percent)?,
             address: self.address.unwrap_or_else(|| own_address(&self.servers[0])),
             capacity: self.resources.check(&self.reserve, &data_dir)?,
             docker_host: self.docker.check_host()?,

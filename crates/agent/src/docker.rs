@@ -1,6 +1,7 @@
 //! The node's Docker engine. Every call has a deadline, and no call's failure is taken for an answer: an engine that
 //! is away or hangs says nothing about its containers (INV-D1).
 
+mod api_version;
 mod attach;
 mod auth;
 mod bound;
@@ -8,15 +9,19 @@ mod error;
 mod exec;
 mod freeze;
 mod heard;
+mod image_store;
 mod images;
 mod inside;
+mod ledger;
 mod log_bound;
 mod log_files;
+mod names;
 mod networks;
 mod output;
 mod owner;
 mod parts;
 mod pause;
+mod registry;
 mod remains;
 #[cfg(feature = "testing")]
 pub mod said;
@@ -41,10 +46,12 @@ use crate::dirs::Dirs;
 use crate::fetch::{self, Fetcher};
 use crate::hands::Hands;
 use crate::metrics::Metrics;
+use api_version::ApiVersion;
 use bollard::errors::Error as Bollard;
+use bollard::models::SystemInfo;
 use bollard::query_parameters::{CreateContainerOptions, EventsOptions, ListContainersOptions, StartContainerOptions};
 use bound::Bound;
-use cluster::agent::{Assignment, Container, Done, Input, Listed, fold_list};
+use cluster::agent::{Assignment, Container, Done, Input, Listed, Role, fold_list};
 use cluster::secrets::LOGIN_NAME;
 use cluster::{Clear, ClusterId, Grants, InstanceId, Network, NodeId};
 use error::{explained, is_missing_image};
@@ -53,6 +60,7 @@ use heard::{EVENTS, Heard};
 use images::Images;
 use inside::Inside;
 use log_bound::LogBound;
+use names::Names;
 use seen::{inspected, listed};
 use spec::{Piece, Place};
 use std::collections::{BTreeSet, HashMap};
@@ -91,6 +99,9 @@ pub(crate) struct Docker {
 struct Inner {
     host: String,
     client: OnceLock<bollard::Docker>,
+    api_version: ApiVersion,
+    names: Names,
+    registry_timeouts: registry::Timeouts,
     metrics: Metrics,
     place: PlaceOfNode,
     images: Images,
@@ -131,6 +142,8 @@ pub(crate) struct PlaceOfNode {
     pub(crate) fetcher: Fetcher,
     /// The file with the registries' credentials.
     pub(crate) credentials: Option<PathBuf>,
+    /// The agent's data directory.
+    pub(crate) data_dir: PathBuf,
 }
 
 /// What the engine says of itself.
@@ -142,6 +155,24 @@ pub(crate) struct About {
     pub(crate) live_restore: bool,
     /// Where it keeps images and containers.
     pub(crate) root: PathBuf,
+    /// Images and container file systems are in the directory of the system's containerd, outside of `root`.
+    pub(crate) has_external_image_store: bool,
+}
+
+impl About {
+    /// Extracts it from the response to `GET /info`.
+    pub(crate) fn from_info(info: SystemInfo) -> Self {
+        let uses_containerd =
+            info.driver_status.iter().flatten().flatten().any(|it| it == "io.containerd.snapshotter.v1");
+        // A containerd that the daemon started itself stores its data below the daemon's root.
+        let is_managed = info.containerd.and_then(|it| it.address).is_some_and(|it| it.contains("/docker/containerd/"));
+        Self {
+            version: info.server_version.unwrap_or_default(),
+            live_restore: info.live_restore_enabled.unwrap_or_default(),
+            root: info.docker_root_dir.unwrap_or_default().into(),
+            has_external_image_store: uses_containerd && !is_managed,
+        }
+    }
 }
 
 /// Hears how a start goes on.
@@ -155,7 +186,7 @@ pub(crate) struct Listener {
 impl Docker {
     /// The engine at `host`, whether it is there or not.
     pub(crate) fn new(host: &str, place: PlaceOfNode, metrics: Metrics) -> Self {
-        let (images, inside) = (Images::new(place.credentials.clone()), Inside::new(place.agent));
+        let (images, inside) = (Images::new(place.credentials.clone(), &place.data_dir), Inside::new(place.agent));
         let (host, client) = (host.to_owned(), OnceLock::new());
         let (starts, networks) = (Semaphore::new(MAX_STARTS), tokio::sync::Mutex::new(()));
         let log_bound = OnceCell::new();
@@ -163,6 +194,9 @@ impl Docker {
             inner: Arc::new(Inner {
                 host,
                 client,
+                api_version: ApiVersion::default(),
+                names: Names::default(),
+                registry_timeouts: registry::Timeouts::default(),
                 metrics,
                 place,
                 images,
@@ -188,7 +222,8 @@ impl Docker {
             Some(path) => bollard::Docker::connect_with_unix(path, 3600, bollard::API_DEFAULT_VERSION),
             None => bollard::Docker::connect_with_http(&host, 3600, bollard::API_DEFAULT_VERSION),
         };
-        let made = made?.with_request_modifier(images::url_safe_auth);
+        let api_version = self.inner.api_version.clone();
+        let made = made?.with_request_modifier(move |it| api_version.apply(images::url_safe_auth(it)));
         Ok(self.inner.client.get_or_init(|| made))
     }
 
@@ -204,10 +239,17 @@ impl Docker {
     {
         let client = self.client()?;
         let begun = Instant::now();
-        let result = match timeout(deadline, call(client)).await {
+        let negotiated = async {
+            self.inner.api_version.negotiate(client).await;
+            call(client).await
+        };
+        let result = match timeout(deadline, negotiated).await {
             Ok(result) => result.map_err(Error::from),
             Err(_) => Err(Error::Away(format!("{operation} was not answered within {} s", deadline.as_secs()))),
         };
+        if matches!(result, Err(Error::Away(_))) {
+            self.inner.api_version.reset();
+        }
         let outcome = match &result {
             Ok(_) => "ok",
             Err(Error::Refused { .. }) => "refused",
@@ -219,19 +261,30 @@ impl Docker {
 
     /// What the engine says of itself.
     pub(crate) async fn about(&self) -> Result<About, Error> {
-        let info = self.call("info", READ_DEADLINE, bollard::Docker::info).await?;
-        Ok(About {
-            version: info.server_version.unwrap_or_default(),
-            live_restore: info.live_restore_enabled.unwrap_or_default(),
-            root: info.docker_root_dir.unwrap_or_default().into(),
-        })
+        self.call("info", READ_DEADLINE, bollard::Docker::info).await.map(About::from_info)
     }
 
     /// Every container with the label of this cluster, whichever agent made it.
     pub(crate) async fn list(&self, cluster: ClusterId) -> Result<Vec<Listed>, Error> {
         let options = ListContainersOptions { all: true, filters: Some(Self::filters(cluster)), ..Default::default() };
         let containers = self.call("list", LIST_DEADLINE, |it| it.list_containers(Some(options))).await?;
-        Ok(fold_list(containers.into_iter().filter_map(listed).collect()))
+        let (mut parts, mut names) = (Vec::new(), Vec::new());
+        for container in containers {
+            // Legacy links add names of the form `/other/alias`.
+            let mut own = container.names.iter().flatten().map(|it| it.trim_start_matches('/'));
+            let name = own.find(|it| !it.contains('/')).map(str::to_owned);
+            let Some((instance, maker, part)) = listed(container) else { continue };
+            let is_running = matches!(part.container, Container::Running { .. });
+            names.extend(name.filter(|_| !matches!(part.role, Role::Member(_))).map(|it| (is_running, instance, it)));
+            parts.push((instance, maker, part));
+        }
+        // If an instance has two containers, the running one is inserted last and wins.
+        names.sort_by_key(|it| it.0);
+        for (_, instance, name) in names {
+            self.inner.names.insert(instance, &name);
+        }
+        self.inner.names.expire();
+        Ok(fold_list(parts))
     }
 
     fn filters(cluster: ClusterId) -> HashMap<String, Vec<String>> {
@@ -255,7 +308,13 @@ impl Docker {
         let places = Places::new(agent);
         let log = self.log_bound().await;
         let place = Place { cluster, agent, node, address, volume_drivers, grants, log, dirs, places };
-        let pieces = match spec::containers(assignment, &place) {
+        // An agent of an earlier release may have created the container, under the instance id alone.
+        let name = match self.found(&instance.to_string(), instance).await {
+            Ok(Some(legacy)) => legacy.name,
+            Ok(None) => names::name_for(&assignment.app, instance),
+            Err(error) => return Done::Unavailable { message: error.to_string() },
+        };
+        let pieces = match spec::containers(assignment, &place, &name) {
             Ok(pieces) => pieces,
             Err(error) => return self.failed(instance, refusal(error.to_string()), "").await,
         };
@@ -366,6 +425,9 @@ impl Docker {
     /// Makes what is not there, then starts what was not started; tells which one it failed at.
     async fn create_and_start(&self, assignment: &Assignment, pieces: &[Piece]) -> Result<(), (Error, usize)> {
         let instance = assignment.instance;
+        if let Some(first) = pieces.first() {
+            self.inner.names.insert(instance, &first.name);
+        }
         let mut to_start = Vec::with_capacity(pieces.len());
         for (n, piece) in pieces.iter().enumerate() {
             if self.create(instance, piece).await.map_err(|it| (it, n))? {
@@ -373,11 +435,11 @@ impl Docker {
             }
         }
         for (n, piece) in to_start {
-            self.give_secrets(piece).await.map_err(|it| (of_piece(it, instance, piece), n))?;
+            self.give_secrets(piece).await.map_err(|it| (of_piece(it, piece), n))?;
             self.capture_job(assignment, &piece.name).await;
             let options = None::<StartContainerOptions>;
             let started = self.call("start", WRITE_DEADLINE, |it| it.start_container(&piece.name, options)).await;
-            started.map_err(|it| (of_piece(it, instance, piece), n))?;
+            started.map_err(|it| (of_piece(it, piece), n))?;
         }
         Ok(())
     }
@@ -439,7 +501,10 @@ impl Docker {
     }
 
     /// What happens to the instances, as the engine tells it; ends when the engine does.
-    pub(crate) fn events(&self, cluster: ClusterId) -> Result<Pin<Box<dyn Stream<Item = Input> + Send>>, Error> {
+    pub(crate) async fn events(&self, cluster: ClusterId) -> Result<Pin<Box<dyn Stream<Item = Input> + Send>>, Error> {
+        // The previous stream ended, so the daemon may have been replaced.
+        self.inner.api_version.reset();
+        let _ = timeout(READ_DEADLINE, self.inner.api_version.negotiate(self.client()?)).await;
         let mut filters = Self::filters(cluster);
         filters.insert("type".to_owned(), vec!["container".to_owned()]);
         filters.insert("event".to_owned(), EVENTS.map(str::to_owned).into());
@@ -473,8 +538,8 @@ fn refusal(message: String) -> Error {
 }
 
 /// What the engine says of one container of a pod.
-fn of_piece(error: Error, instance: InstanceId, piece: &Piece) -> Error {
-    match (error, piece.name.strip_prefix(&format!("{instance}."))) {
+fn of_piece(error: Error, piece: &Piece) -> Error {
+    match (error, piece.body.labels.as_ref().and_then(|it| it.get(LABEL_CONTAINER))) {
         (Error::Refused { status, message }, Some(name)) => {
             Error::Refused { status, message: format!("container {name}: {message}") }
         }

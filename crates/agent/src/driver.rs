@@ -14,9 +14,8 @@ use crate::stats::{Meter, Running};
 use cluster::agent::{Agent, Container, Done, FromAgent, Input, Listed, Note, Outcome, Output, Remembered};
 use cluster::catalog::Owner;
 use cluster::{ClusterId, InstanceId, NodeId};
-use futures::StreamExt;
+use futures::{StreamExt, TryFutureExt};
 use std::collections::{BTreeSet, HashMap};
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
@@ -37,9 +36,6 @@ const PULSE: Duration = Duration::from_secs(1);
 
 /// An agent that ends waits so long for what is kept.
 const KEPT_WITHIN: Duration = Duration::from_secs(5);
-
-/// From one look at how full Docker's disk is to the next.
-const DISK_EVERY: Duration = Duration::from_secs(10);
 
 /// The pause before the engine's events are asked for again.
 const EVENTS_AGAIN: Duration = Duration::from_millis(500);
@@ -279,16 +275,22 @@ impl Driver {
         // Every operation belongs to a cluster: the agent asks for none before it has one.
         let Some(cluster) = cluster else { return };
         match output {
-            Output::List { epoch } => self.spawn(async move {
-                match docker.list(cluster).await {
-                    Ok(containers) => Input::Listed { epoch, containers },
-                    Err(error) => Input::ListFailed { message: error.to_string() },
-                }
-            }),
-            Output::Inspect { instance, epoch } => self.spawn(async move {
-                let container = docker.inspect(instance).await.map_err(|it: DockerError| it.to_string());
-                Input::Inspected { instance, epoch, container }
-            }),
+            Output::List { epoch } => {
+                let data = self.data.clone();
+                self.spawn(async move {
+                    match data.stop_interrupted(&docker).and_then(|()| docker.list(cluster)).await {
+                        Ok(containers) => Input::Listed { epoch, containers },
+                        Err(error) => Input::ListFailed { message: error.to_string() },
+                    }
+                });
+            }
+            Output::Inspect { instance, epoch } => {
+                let data = self.data.clone();
+                self.spawn(async move {
+                    let container = data.stop_interrupted(&docker).and_then(|()| docker.inspect(instance)).await;
+                    Input::Inspected { instance, epoch, container: container.map_err(|it: DockerError| it.to_string()) }
+                });
+            }
             Output::Start { assignment } => {
                 let instance = assignment.instance;
                 tracing::info!(%instance, app = %assignment.app, "starting");
@@ -488,7 +490,7 @@ pub(crate) async fn watch_docker(
             }
             continue;
         };
-        if let Ok(mut hints) = docker.events(served) {
+        if let Ok(mut hints) = docker.events(served).await {
             while let Some(input) = hints.next().await {
                 if events.send(Event::Input(input)).is_err() {
                     return;
@@ -497,35 +499,6 @@ pub(crate) async fn watch_docker(
         }
         sleep(EVENTS_AGAIN).await;
     }
-}
-
-/// Tells the agent how full Docker's disk is, for ever; from `max` percent on nothing new starts. An engine elsewhere has no
-/// disk here.
-pub(crate) async fn watch_disk(docker: Docker, max: u8, events: mpsc::UnboundedSender<Event>) {
-    let root = loop {
-        match docker.about().await {
-            Ok(about) => break about.root,
-            Err(_) => sleep(DISK_EVERY).await,
-        }
-    };
-    loop {
-        let root = root.clone();
-        // Where it hangs there is one thread that waits, and Docker does not answer either.
-        if let Ok(Some(used)) = tokio::task::spawn_blocking(move || used_percent(&root)).await
-            && events.send(Event::Input(Input::Filled { used, max })).is_err()
-        {
-            return;
-        }
-        sleep(DISK_EVERY).await;
-    }
-}
-
-/// How much of a disk is used, of what others than root may use, percent, as `df` says it.
-fn used_percent(dir: &Path) -> Option<u8> {
-    let disk = rustix::fs::statvfs(dir).ok()?;
-    let used = disk.f_blocks.saturating_sub(disk.f_bfree);
-    let percent = used.saturating_mul(100).checked_div(used.saturating_add(disk.f_bavail))?;
-    u8::try_from(percent).ok()
 }
 
 /// Asks the engine what it is until it answers; the description then says so at the next connection.

@@ -14,6 +14,7 @@
 //! | `logs` | what containers wrote: where it is found, how long it is kept, who is told |
 //! | `stats` | what instances use |
 //! | `docker`, `docker/spec` | what the engine is asked; what a container is made of |
+//! | `disk`, `image_gc` | how full Docker's disks are; removal of unused images |
 //! | `dirs` | the instances' directories: sandboxes, persistent volumes |
 //! | `data` | snapshots of data, and volumes that begin with them |
 //! | `fetch` | files that are there before an instance starts |
@@ -34,12 +35,14 @@ pub mod config;
 pub mod consul;
 mod data;
 mod dirs;
+mod disk;
 mod docker;
 mod driver;
 mod evidence;
 mod exec;
 mod fetch;
 mod hands;
+mod image_gc;
 pub mod inventory;
 mod line;
 mod logs;
@@ -72,12 +75,14 @@ use cluster::agent::{Agent, Settings};
 use consul::Consul;
 use data::Data;
 use dirs::Dirs;
+use disk::Disks;
 use docker::{Docker, PlaceOfNode, Places};
 use driver::{Driver, Event, Pulse};
 use evidence::Archive;
 use fetch::Fetcher;
 use hands::Hands;
 use identity::{Identity, Role};
+use image_gc::ImageGc;
 use line::Line;
 use logs::Shelf;
 use members::Known;
@@ -150,6 +155,7 @@ pub async fn run(
         hands: hands.clone(),
         fetcher: Fetcher::new(config.fetch.clone(), dirs.clone(), &config.address, hands.clone(), file_hands.clone()),
         credentials: config.docker_config.clone(),
+        data_dir: config.data_dir.clone(),
     };
     let shelf = Shelf::new(&config.data_dir, config.evidence, hands.clone());
     let archive = Archive::new(&config.data_dir, config.name.clone(), config.evidence, hands.clone(), shelf.clone());
@@ -176,7 +182,8 @@ pub async fn run(
     let (description, watched_description) = watch::channel(description);
     let mut tasks = tokio::task::JoinSet::new();
     tasks.spawn(driver::describe_docker(docker.clone(), description));
-    tasks.spawn(driver::watch_disk(docker.clone(), config.disk_max_percent, events.clone()));
+    let disks = Disks::new(docker.clone(), config.containerd_root.clone());
+    tasks.spawn(disks.clone().watch(config.disk_max_percent, events.clone()));
     tasks.spawn(archive.clone().tidy());
     tasks.spawn(shelf.clone().run(docker.clone()));
     tasks.spawn(data.tidy(docker.clone()));
@@ -186,6 +193,16 @@ pub async fn run(
     let (pulse, watched_pulse) = watch::channel(Pulse::of(&agent));
     let (known, watched_known) = watch::channel(Known::load(&config.data_dir));
     tasks.spawn(renewal::keep(identity.clone(), config.servers.clone(), watched_known.clone(), metrics.clone()));
+    let image_gc = ImageGc {
+        config: config.image_gc,
+        docker: docker.clone(),
+        disks,
+        identity: identity.clone(),
+        servers: config.servers.clone(),
+        known: watched_known.clone(),
+        cluster: watched_cluster.clone(),
+    };
+    tasks.spawn(image_gc.run());
     tasks.spawn(members::keep(config.data_dir.clone(), watched_known));
     let line = Line {
         identity: identity.clone(),

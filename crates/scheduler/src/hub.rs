@@ -12,6 +12,7 @@ use crate::vault::Vault;
 use api::link::{
     Budget, Error, Frame, Greeting, Link, MAX_FRAME_BYTES, Receiver, SMALL_FRAME_BYTES, Sender, decode, encode,
 };
+use cluster::agent::images::{NEEDED_IMAGES_TICKET, NeededImagesRequest};
 use cluster::agent::{FromAgent, Question, ToAgent};
 use cluster::{NodeId, Principal, Rejected, State, Timestamp};
 use identity::{Identity, Stream};
@@ -169,7 +170,7 @@ impl Hub {
     pub async fn ask(&self, node: &NodeId, question: &Question) -> Result<Link<Stream>, String> {
         let state = self.state();
         let agent = state.node(node).ok_or_else(|| format!("there is no node {node}"))?.description.agent;
-        let ticket = RandomState::new().build_hasher().finish();
+        let ticket = RandomState::new().build_hasher().finish().max(NEEDED_IMAGES_TICKET + 1);
         let (asking, arrived) = oneshot::channel();
         {
             let mut all = self.asking();
@@ -193,6 +194,11 @@ impl Hub {
     /// Gives an agent's connection to whoever asked for it. Where the leader did, and the agent reaches only this
     /// member, it is passed on.
     pub async fn take(&self, ticket: u64, relay: bool, agent: u64, mut stream: Stream) {
+        if ticket == NEEDED_IMAGES_TICKET && self.inner.replica.status().leading {
+            // The agent removes no image if it gets no response.
+            let _ = timeout(SEND_WITHIN, self.send_needed_images(stream)).await;
+            return;
+        }
         let asking = match self.asking().entry(ticket) {
             Entry::Occupied(it) if it.get().0 == agent => Some(it.remove().1),
             // Another agent was asked.
@@ -208,6 +214,16 @@ impl Hub {
         let greeting = Greeting::Stream { ticket, relay: false, passed_on: Some(agent) };
         let Ok(Ok(mut to_leader)) = timeout(RELAY_WITHIN, self.greet(leader, &greeting)).await else { return };
         let _ = tokio::io::copy_bidirectional(&mut stream, &mut to_leader).await;
+    }
+
+    /// Responds to an agent's [`NeededImagesRequest`], from a state that has every acknowledged change.
+    async fn send_needed_images(&self, stream: Stream) -> Option<()> {
+        let mut link = Link::limited(stream, MAX_FRAME_BYTES, self.inner.reading.clone());
+        let request: NeededImagesRequest = link.receive().await.ok()?;
+        self.inner.replica.read().await.ok()?;
+        let state = Some(self.state()).filter(|it| it.cluster() == request.cluster)?;
+        let needed = tokio::task::spawn_blocking(move || state.needed_images(&request.repositories)).await.ok()?;
+        link.send(&needed).await.ok()
     }
 
     /// Dials another member and says what is wanted; the rest is up to the caller.

@@ -14,7 +14,8 @@ fn a_container_has_the_limits_labels_and_variables_of_its_app() {
     let cluster = dev.cluster();
     let task = cluster.deploy(&web("/pay/web", 1)).remove(0);
 
-    let container = docker::inspect(task.instance()).expect("its name is the instance's id");
+    let container = docker::inspect(task.instance()).expect("it runs");
+    assert_eq!(container["Name"], format!("/web.pay.{}", task.instance()));
     let host = &container["HostConfig"];
     assert_eq!(host["Memory"], 32 << 20);
     assert!(host["PidsLimit"].as_i64().is_some_and(|it| it > 0), "{}", host["PidsLimit"]);

@@ -70,7 +70,7 @@ fn a_command_reads_writes_and_ends_as_on_the_node_itself() {
         .spawn()
         .expect("the program starts");
     let sleeps = || {
-        let processes = run("docker", &["top", tasks[0].instance()]);
+        let processes = run("docker", &["top", &docker::container_of(tasks[0].instance())]);
         String::from_utf8_lossy(&processes.stdout).contains("98765")
     };
     eventually("it runs", seconds(20), || if sleeps() { Ok(()) } else { Err("it does not run") });

@@ -1,11 +1,14 @@
-//! A tag is what it was when it was deployed, also when a registry has given it to another image since.
+//! Images and registries: tags are pinned to digests, and agents remove the images that nothing needs.
 
 use crate::harness::app::with_image;
 use crate::harness::cluster::Task;
 use crate::harness::ekiden::verb;
-use crate::harness::process::{Process, Scratch, free_ports, says};
+use crate::harness::process::{Process, Scratch, free_ports, run, says};
+use crate::harness::world::World;
 use crate::harness::{Cluster, Dev, Tool, docker, eventually, have, http, seconds, web};
 use serde_json::json;
+use std::io::{Read, Write};
+use std::net::TcpListener;
 
 /// A registry on the loopback, which Docker trusts without certificates.
 fn registry(scratch: &Scratch) -> (Process, String) {
@@ -88,4 +91,115 @@ fn all_instances_of_a_version_have_one_image_whatever_becomes_of_its_tag() {
         let name = format!("ekiden-demo:{image}");
         assert!(docker::inspect(&name).is_none(), "no container has the name of {name}");
     }
+}
+
+/// A registry whose response depends on the repository: `limited` is always rate limited, `busy` only at first, and `private`
+/// needs credentials.
+fn unreliable_registry() -> String {
+    const TYPE: &str = "application/vnd.docker.distribution.manifest.list.v2+json";
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let address = listener.local_addr().expect("an address").to_string();
+    std::thread::spawn(move || {
+        let mut busy_requests = 0;
+        for mut stream in listener.incoming().flatten() {
+            let mut buffer = [0; 8192];
+            let length = stream.read(&mut buffer).unwrap_or(0);
+            let request = String::from_utf8_lossy(&buffer[..length]);
+            busy_requests += usize::from(request.contains("/busy/"));
+            let error = |code: &str| json!({ "errors": [{ "code": code, "message": "not now" }] });
+            let (status, kind, body) = if request.contains("/private/") {
+                ("401 Unauthorized", "application/json", error("UNAUTHORIZED"))
+            } else if request.contains("/limited/") || (request.contains("/busy/") && busy_requests <= 2) {
+                ("429 Too Many Requests", "application/json", error("TOOMANYREQUESTS"))
+            } else {
+                ("200 OK", TYPE, json!({ "schemaVersion": 2, "mediaType": TYPE, "manifests": [] }))
+            };
+            let (body, digest) = (body.to_string(), "1".repeat(64));
+            let _ = write!(
+                stream,
+                "HTTP/1.1 {status}\r\nContent-Type: {kind}\r\nDocker-Content-Digest: sha256:{digest}\r\n\
+                 Content-Length: {}\r\nConnection: close\r\n\r\n{body}",
+                body.len()
+            );
+        }
+    });
+    address
+}
+
+#[test]
+fn a_tag_is_pinned_or_the_user_is_warned() {
+    if !have(&[Tool::Docker]) {
+        return;
+    }
+    let dev = Dev::start(&[]);
+    let (cluster, address) = (dev.cluster(), unreliable_registry());
+    for (name, reason) in [("limited", Some("toomanyrequests")), ("private", Some("unauthorized")), ("busy", None)] {
+        let app = with_image(web(&format!("/{name}"), 0), &format!("{address}/{name}:1"));
+        let file = dev.scratch.write("app.json", app.to_string()).display().to_string();
+        let deployed = verb(&cluster, &["deploy", &file]);
+        assert_eq!(deployed.code, 0, "{deployed:?}");
+        assert_eq!(deployed.err.contains("cannot pin the tag"), reason.is_some(), "{deployed:?}");
+        assert!(deployed.err.contains(reason.unwrap_or_default()), "{deployed:?}");
+        assert_eq!(cluster.get(&format!("/v3/apps/{name}"))["digest"].is_string(), reason.is_none(), "{name}");
+    }
+}
+
+#[test]
+fn an_agent_removes_only_images_that_it_pulled_and_no_version_needs() {
+    if !have(&[Tool::Docker, Tool::Registry]) {
+        return;
+    }
+    let mut world = World::<1>::start();
+    // Any disk counts as too full. The agent collects when it starts.
+    world.agent("agent", "n1", "[docker]\ndisk_max_percent = 100\nimage_gc_percent = 1");
+    world.has_nodes(1);
+    let cluster = world.members[0].cluster;
+    let (_registry, address) = registry(&world.scratch);
+    let names = ["unused", "kept", "preloaded"];
+    let tags = names.map(|it| format!("{address}/{it}:1"));
+    let ids = tags.each_ref().map(|tag| {
+        docker::image_with(&format!("ORIGIN={tag}"), tag);
+        let id = says("docker", &["image", "inspect", "--format", "{{.Id}}", tag]).trim().to_owned();
+        push(tag, tag);
+        id
+    });
+    let present = || ids.each_ref().map(|id| run("docker", &["image", "inspect", id]).status.success());
+    says("docker", &["pull", "--quiet", &tags[2]]);
+    assert_eq!(present(), [false, false, true]);
+
+    for (name, tag) in names.iter().zip(&tags) {
+        let id = if *name == "kept" { "/kept" } else { "/often-deployed" };
+        let mut app = with_image(web(id, 1), tag);
+        app["container"]["docker"]["forcePullImage"] = (*name == "preloaded").into();
+        cluster.put(id, &app);
+        cluster.no_deployments();
+    }
+    cluster.put("/kept", &web("/kept", 0));
+    // An app keeps its newest 50 versions, and those that still have an instance.
+    for n in 0..52 {
+        let mut app = web("/often-deployed", 0);
+        app["env"]["N"] = n.to_string().into();
+        cluster.put("/often-deployed", &app);
+        cluster.no_deployments();
+    }
+    eventually("the containers are gone", seconds(40), || match docker::containers(&world.id) {
+        left if left.is_empty() => Ok(()),
+        left => Err(left.join(" ")),
+    });
+    let logs = |world: &World<1>, text: &str| {
+        eventually(text, seconds(60), || Some(world.agents[0].said()).filter(|it| it.contains(text)).ok_or("not yet"));
+    };
+
+    world.members[0].process.kill_hard();
+    world.restart_agent(0);
+    logs(&world, "removing no images");
+    assert_eq!(present(), [true; 3]);
+
+    world.start_again(0);
+    world.has_nodes(1);
+    world.restart_agent(0);
+    logs(&world, "removed an unused image");
+    assert_eq!(present(), [false, true, true], "{}", world.agents[0].said());
+    assert_eq!(world.agents[0].said().matches("removed an unused image").count(), 1);
+    says("docker", &["rmi", "--force", &ids[1], &ids[2]]);
 }

@@ -41,7 +41,7 @@ fn text(cluster: &Cluster, query: &str) -> String {
 
 /// What Docker has of a container.
 fn of_docker(container: &str) -> String {
-    let output = run("docker", &["logs", container]);
+    let output = run("docker", &["logs", &docker::container_of(container)]);
     String::from_utf8(output.stdout).expect("UTF-8")
 }
 

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 /// What `/bin/sh -c` says inside a container.
 fn sh(container: &str, command: &str) -> String {
-    says("docker", &["exec", container, "/bin/sh", "-c", command]).trim().to_owned()
+    says("docker", &["exec", &docker::container_of(container), "/bin/sh", "-c", command]).trim().to_owned()
 }
 
 #[test]
@@ -57,7 +57,10 @@ fn an_app_with_a_persistent_volume_keeps_its_data() {
     let kept = || std::fs::read_dir(&folder).map_or(0, Iterator::count);
     assert_eq!(kept(), 1, "{}", folder.display());
     cluster.remove("/db");
-    eventually("the data goes with the app", seconds(20), || if kept() == 0 { Ok(()) } else { Err(kept()) });
+    assert_eq!(kept(), 1, "the volume is retained");
+    let removed = crate::harness::ekiden::verb(&cluster, &["volume", "remove", "/db", "--yes"]);
+    assert_eq!(removed.code, 0, "{removed:?}");
+    eventually("the volume is deleted", seconds(20), || if kept() == 0 { Ok(()) } else { Err(kept()) });
 }
 
 #[test]

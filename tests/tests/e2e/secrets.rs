@@ -87,7 +87,8 @@ fn found(dir: &Path, forms: &[String]) -> Vec<PathBuf> {
 fn is_had(task: &Task, value: &str) {
     let env = http::get(task.address(), "/env").expect("the instance answers").json();
     assert_eq!(env["PASSWORD"], value);
-    let inside = |command: &str| says("docker", &["exec", task.instance(), "/bin/sh", "-c", command]);
+    let inside =
+        |command: &str| says("docker", &["exec", &docker::container_of(task.instance()), "/bin/sh", "-c", command]);
     assert_eq!(inside("cat /run/db"), value, "whoever the app runs as reads it");
     assert!(inside("ls -ln /run/db").starts_with("-r--------"), "and nobody else");
     assert!(inside("ls -ln /run/db").contains("1234"), "{}", inside("ls -ln /run/db"));

@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
 
-/// Docker's name for its own registry, in image references and in `config.json`.
-const HUB_KEY: &str = "https://index.docker.io/v1/";
+/// Docker's names for its own registry, in image references and in `config.json`.
+const HUB_HOSTS: [&str; 3] = [DOCKER_HUB, "index.docker.io", "registry-1.docker.io"];
 
 /// The standard alphabet (RFC 4648 §4), padded or not: both are written.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
@@ -34,6 +34,7 @@ struct Entry {
     username: Option<String>,
     password: Option<String>,
     identitytoken: Option<String>,
+    registrytoken: Option<String>,
 }
 
 /// The credentials for an image's registry: the app's own, or those of the node's file; `None` where neither has any, or can
@@ -55,33 +56,74 @@ fn find(text: &[u8], place: &dyn fmt::Display, image: &str) -> Option<DockerCred
     }
 }
 
+/// A sentence to append to a registry's error if the app's secret lists the registry without credentials, otherwise nothing.
+pub(super) fn advice(login: Option<&Clear>, image: &str) -> &'static str {
+    let file = login.and_then(|it| serde_json::from_slice::<File>(it.expose()).ok()).unwrap_or_default();
+    let registry = registry_of(image);
+    if file.entries(registry).next().is_some() && file.find(registry).is_none() {
+        "; the app's Docker config secret has no credentials for this registry, because `docker login` put them in a \
+         credential store: set the secret to a config.json whose `auths` entry has a `username` and a `password`"
+    } else {
+        ""
+    }
+}
+
 impl File {
-    fn find(&self, registry: &str) -> Option<DockerCredentials> {
-        let host = |key: &str| {
+    fn entries<'a>(&'a self, registry: &'a str) -> impl Iterator<Item = (&'a String, &'a Entry)> {
+        self.auths.iter().filter(move |(key, _)| {
             let key = key.trim_start_matches("https://").trim_start_matches("http://");
-            key.split('/').next().unwrap_or(key).to_owned()
-        };
-        let of_registry = |key: &str| host(key) == registry || (registry == DOCKER_HUB && key == HUB_KEY);
-        let (key, entry) = self.auths.iter().find(|(key, _)| of_registry(key))?;
-        let pair = entry.auth.as_deref().and_then(|it| BASE64.decode(it.trim()).ok());
+            let host = key.split('/').next().unwrap_or(key);
+            host == registry || (HUB_HOSTS.contains(&registry) && HUB_HOSTS.contains(&host))
+        })
+    }
+
+    fn find(&self, registry: &str) -> Option<DockerCredentials> {
+        self.entries(registry).find_map(|(key, entry)| entry.credentials(key))
+    }
+}
+
+impl Entry {
+    /// Returns `None` for the empty entry that `docker login` writes when it uses a credential store.
+    fn credentials(&self, server: &str) -> Option<DockerCredentials> {
+        let filled = |it: Option<&str>| it.filter(|it| !it.is_empty()).map(str::to_owned);
+        let pair = self.auth.as_deref().and_then(|it| BASE64.decode(it.trim()).ok());
         let pair = pair.and_then(|it| String::from_utf8(it).ok());
         let (username, password) = match pair.as_deref().and_then(|it| it.split_once(':')) {
-            Some((user, password)) => (Some(user.to_owned()), Some(password.to_owned())),
-            None => (entry.username.clone(), entry.password.clone()),
+            Some((user, password)) => (Some(user), Some(password)),
+            None => (self.username.as_deref(), self.password.as_deref()),
         };
-        Some(DockerCredentials {
-            username,
-            password,
-            identitytoken: entry.identitytoken.clone(),
-            serveraddress: Some(key.clone()),
+        let found = DockerCredentials {
+            username: filled(username),
+            password: filled(password),
+            identitytoken: filled(self.identitytoken.as_deref()),
+            registrytoken: filled(self.registrytoken.as_deref()),
+            serveraddress: Some(server.to_owned()),
             ..DockerCredentials::default()
-        })
+        };
+        (found.password.is_some() || found.identitytoken.is_some() || found.registrytoken.is_some()).then_some(found)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn entries_without_credentials_hide_nothing() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("config.json");
+        let node = r#"{"auths": {"https://r.example": {}, "r.example": {"username": "node", "password": "x"}}}"#;
+        std::fs::write(&file, node).unwrap();
+        for entry in ["{}", r#"{"auth": ""}"#, r#"{"auth": "Og=="}"#, r#"{"username": "me", "identitytoken": ""}"#] {
+            let text = format!(r#"{{"auths": {{"r.example": {entry}}}, "credsStore": "desktop"}}"#);
+            let login = Clear::new(text.into_bytes());
+            let found = credentials(Some(&login), Some(&file), "r.example/web").unwrap();
+            assert_eq!(found.username.as_deref(), Some("node"), "{entry}");
+            assert_eq!(credentials(Some(&login), None, "r.example/web"), None, "{entry}");
+            assert!(advice(Some(&login), "r.example/web").contains("credential store"), "{entry}");
+            assert_eq!(advice(Some(&login), "other.example/web"), "");
+        }
+    }
 
     #[test]
     fn credentials_are_found_by_registry() {

@@ -35,7 +35,9 @@ impl From<Bollard> for Error {
 /// Whether the engine speaks of its own trouble rather than of what was asked.
 fn is_stumble(status: u16, message: &str) -> bool {
     let signs = ["shutting down", "transport is closing", "connection refused", "containerd.sock", "context deadline"];
-    status == 503 || (status >= 500 && signs.iter().any(|it| message.contains(it)))
+    // The daemon was replaced by one that does not support the negotiated API version.
+    let is_outdated = status == 400 && message.starts_with("client version ");
+    is_outdated || status == 503 || (status >= 500 && signs.iter().any(|it| message.contains(it)))
 }
 
 /// Docker's words, and before them what they mean where they hide it.

@@ -1,13 +1,14 @@
 //! Pulling images: each one once at a time, however many instances wait for it.
 
-use super::{Docker, Error, auth};
+use super::ledger::Ledger;
+use super::{Error, WRITE_DEADLINE, auth};
 use bollard::auth::DockerCredentials;
-use bollard::query_parameters::CreateImageOptions;
+use bollard::query_parameters::{CreateImageOptions, ListImagesOptions};
 use cluster::Clear;
 use futures::StreamExt;
 use futures::future::{BoxFuture, FutureExt, Shared};
 use std::collections::HashMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::timeout;
@@ -15,48 +16,71 @@ use tokio::time::timeout;
 /// A pull that makes no progress for so long has failed: a registry that drips holds nobody up for ever (INV-D5).
 const IDLE_DEADLINE: Duration = Duration::from_mins(2);
 
-/// A registry says what a name stands for in this time, or is not waited for: somebody deploys.
-const REGISTRY_DEADLINE: Duration = Duration::from_secs(3);
-
 /// No pull takes longer.
 const DEADLINE: Duration = Duration::from_mins(30);
 
 type Pull = Shared<BoxFuture<'static, Result<(), Error>>>;
 
+/// An image's name and the serialized credentials. A pull with other credentials may have another result.
+type PullKey = (String, String);
+
 /// The pulls under way.
-#[derive(Default)]
 pub(super) struct Images {
     credentials: Option<PathBuf>,
-    under_way: Arc<Mutex<HashMap<String, Pull>>>,
+    under_way: Arc<Mutex<HashMap<PullKey, Pull>>>,
+    pub(super) ledger: Ledger,
 }
 
 impl Images {
-    /// With this file of credentials.
-    pub(super) fn new(credentials: Option<PathBuf>) -> Self {
-        Self { credentials, under_way: Arc::default() }
+    /// With this file of credentials, and the record of pulled images in `data_dir`.
+    pub(super) fn new(credentials: Option<PathBuf>, data_dir: &Path) -> Self {
+        Self { credentials, under_way: Arc::default(), ledger: Ledger::load(data_dir) }
     }
 
     /// Pulls an image, or joins the pull under way. Goes on to its end even if nobody waits any more.
     pub(super) async fn pull(&self, client: bollard::Docker, image: &str, login: Option<&Clear>) -> Result<(), Error> {
+        let credentials = auth::credentials(login, self.credentials.as_deref(), image);
+        let key = (image.to_owned(), serde_json::json!(credentials).to_string());
         let pull = {
             let mut under_way = self.under_way.lock().unwrap_or_else(PoisonError::into_inner);
-            let begin = || self.begin(client, image, login);
-            under_way.entry(image.to_owned()).or_insert_with(begin).clone()
+            under_way.entry(key.clone()).or_insert_with(|| self.begin(client, key, credentials)).clone()
         };
-        pull.await
+        pull.await.map_err(|error| match error {
+            Error::Refused { status, message } => {
+                Error::Refused { status, message: message + auth::advice(login, image) }
+            }
+            away @ Error::Away(_) => away,
+        })
     }
 
-    fn begin(&self, client: bollard::Docker, image: &str, login: Option<&Clear>) -> Pull {
-        let credentials = auth::credentials(login, self.credentials.as_deref(), image);
-        let (image, under_way) = (image.to_owned(), Arc::clone(&self.under_way));
+    fn begin(&self, client: bollard::Docker, key: PullKey, credentials: Option<DockerCredentials>) -> Pull {
+        let (under_way, ledger) = (Arc::clone(&self.under_way), self.ledger.clone());
         let task = tokio::spawn(async move {
-            let result = timeout(DEADLINE, fetch(&client, credentials, &image)).await;
-            under_way.lock().unwrap_or_else(PoisonError::into_inner).remove(&image);
-            result.unwrap_or_else(|_| Err(too_slow(&image, DEADLINE)))
+            let result = timeout(DEADLINE, fetch_and_record(&client, credentials, &key.0, &ledger)).await;
+            under_way.lock().unwrap_or_else(PoisonError::into_inner).remove(&key);
+            result.unwrap_or_else(|_| Err(too_slow(&key.0, DEADLINE)))
         });
         let joined = async { task.await.unwrap_or_else(|_| Err(Error::Away("the pull broke off".to_owned()))) };
         joined.boxed().shared()
     }
+}
+
+/// Pulls an image and records it as removable, if it is certain that the pull brought it to the node.
+async fn fetch_and_record(
+    client: &bollard::Docker,
+    credentials: Option<DockerCredentials>,
+    image: &str,
+    ledger: &Ledger,
+) -> Result<(), Error> {
+    let all = ListImagesOptions { all: true, ..ListImagesOptions::default() };
+    let before = timeout(WRITE_DEADLINE, client.list_images(Some(all))).await.ok().and_then(Result::ok);
+    fetch(client, credentials, image).await?;
+    if let Ok(Ok(pulled)) = timeout(WRITE_DEADLINE, client.inspect_image(image)).await
+        && let Some(id) = pulled.id
+    {
+        ledger.record_pull(&id, image, before.is_some_and(|all| all.iter().all(|it| it.id != id)));
+    }
+    Ok(())
 }
 
 async fn fetch(client: &bollard::Docker, credentials: Option<DockerCredentials>, image: &str) -> Result<(), Error> {
@@ -71,23 +95,6 @@ async fn fetch(client: &bollard::Docker, credentials: Option<DockerCredentials>,
             Ok(Some(Err(error))) => return Err(refusal(error, image)),
             Ok(None) => return Ok(()),
             Err(_) => return Err(too_slow(image, IDLE_DEADLINE)),
-        }
-    }
-}
-
-impl Docker {
-    /// What an image's name stands for in its registry, `sha256:…`; nothing where the registry knows no such image, or does
-    /// not tell us.
-    ///
-    /// # Errors
-    /// The registry was not reached, or the engine was not.
-    pub(crate) async fn digest(&self, image: &str, login: Option<&Clear>) -> Result<Option<String>, Error> {
-        let credentials = auth::credentials(login, self.inner.images.credentials.as_deref(), image);
-        let asked = self.call("image", REGISTRY_DEADLINE, |it| it.inspect_registry_image(image, credentials)).await;
-        match asked {
-            Ok(found) => Ok(found.descriptor.digest),
-            Err(Error::Refused { status: 400..500, .. }) => Ok(None),
-            Err(error) => Err(error),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Commands that run inside of a container by the agent's wish, such as a COMMAND check: none is left behind, whatever
 //! becomes of it.
 
-use super::spec::member_name;
+use super::names::member_name;
 use super::{Docker, Error, READ_DEADLINE};
 use crate::processes;
 use bollard::exec::{CreateExecOptions, StartExecResults};
@@ -172,8 +172,14 @@ impl Docker {
         container: &str,
         config: CreateExecOptions<String>,
     ) -> Result<String, Error> {
-        let name = if container.is_empty() { instance.to_string() } else { member_name(instance, container) };
-        let made = self.call("exec", READ_DEADLINE, |it| it.create_exec(&name, config.clone())).await;
+        let first = self.inner.names.get(instance);
+        let name = if container.is_empty() { first } else { member_name(&first, container) };
+        // A name without the instance id was chosen by a user, and may have passed to another container.
+        let made = if name.contains(&instance.to_string()) {
+            self.call("exec", READ_DEADLINE, |it| it.create_exec(&name, config.clone())).await
+        } else {
+            Err(Error::Refused { status: 404, message: format!("No such container: {name}") })
+        };
         let made = match made {
             Err(Error::Refused { status: 404, message }) => {
                 let Some(name) = self.name_of(instance, container).await else {

@@ -5,7 +5,8 @@
 //! that is quick; what is not found so is looked for by its labels before it is called gone, and what has the name
 //! without the labels is somebody else's.
 
-use super::spec::{LABEL_GRACE, LABEL_INSTANCE, LABEL_RESERVATION, member_name};
+use super::names::member_name;
+use super::spec::{LABEL_GRACE, LABEL_INSTANCE, LABEL_RESERVATION};
 use super::{Docker, Error, LIST_DEADLINE, READ_DEADLINE, STOP_MARGIN, WRITE_DEADLINE, inspected};
 use bollard::models::ContainerSummary;
 use bollard::query_parameters::{
@@ -98,14 +99,15 @@ impl Docker {
 
     /// All containers of an instance by the names they were given; nothing if one of them is not there under its own.
     async fn parts_by_name(&self, instance: InstanceId) -> Result<Option<Vec<Found>>, Error> {
-        let Some(first) = self.found(&instance.to_string(), instance).await? else { return Ok(None) };
+        let first_name = self.inner.names.get(instance);
+        let Some(first) = self.found(&first_name, instance).await? else { return Ok(None) };
         let members = match &first.part.role {
             Role::Network { members } => members.clone(),
             Role::Sole | Role::Member(_) => Vec::new(),
         };
         let mut parts = vec![first];
         for name in members {
-            match self.found(&member_name(instance, &name), instance).await? {
+            match self.found(&member_name(&first_name, &name), instance).await? {
                 Some(found) => parts.push(found),
                 None => return Ok(None),
             }

@@ -5,6 +5,7 @@
 
 use super::bound::{Places, Wanted};
 use super::log_bound::LogBound;
+use super::names::member_name;
 use super::pause;
 use super::volumes::{self, Mounted, VolumeError};
 use crate::dirs::Dirs;
@@ -12,7 +13,8 @@ use bollard::models::{
     ContainerCreateBody, DeviceMapping, HealthConfig, HostConfig, HostConfigLogConfig, PortBinding, ResourcesUlimits,
 };
 use cluster::agent::{
-    Assignment, ParameterError, SANDBOX, bytes, check_parameter, device, mount_point, publish, task_id, ulimit,
+    Assignment, PIDS_MAX, ParameterError, SANDBOX, bytes, check_parameter, device, mount_point, publish, task_id,
+    ulimit,
 };
 use cluster::catalog::agent_text;
 use cluster::{
@@ -54,8 +56,15 @@ const SHARES_PER_CPU: u64 = 1024;
 /// The kernel's lowest weight.
 const MIN_SHARES: u64 = 2;
 
-/// A fork bomb ends here.
-const PIDS_LIMIT: i64 = 4096;
+/// Processes and threads that a container may have per MiB of memory. Each takes more than 32 KiB, so a real workload
+/// reaches its memory limit first, while a fork bomb cannot use up the node's pids.
+const PIDS_PER_MIB: u64 = 32;
+
+/// The limit of processes and threads for a container with little memory.
+const PIDS_MIN: u64 = 4096;
+
+/// The limit of processes and threads for a container without a memory limit.
+const PIDS_WITHOUT_MEMORY_LIMIT: u64 = 65_536;
 
 /// A log that is bounded is written in so many files, of which the oldest is dropped.
 const LOG_FILES: u64 = 3;
@@ -130,8 +139,9 @@ pub(super) struct Piece {
     pub(super) wanted: Vec<Wanted>,
 }
 
-/// The containers of an instance, in the order in which they are made and started.
-pub(super) fn containers(assignment: &Assignment, place: &Place) -> Result<Vec<Piece>, SpecError> {
+/// The containers of an instance, in the order in which they are made and started. The first is called `name`, unless
+/// the app names it.
+pub(super) fn containers(assignment: &Assignment, place: &Place, name: &str) -> Result<Vec<Piece>, SpecError> {
     let spec = assignment.spec.as_deref().ok_or(SpecError::NoSpec)?;
     check_granted(&spec.run, place)?;
     let has_own_log = spec.run.parameters.iter().any(|it| matches!(&*it.0, "log-driver" | "log-opt"));
@@ -144,9 +154,9 @@ pub(super) fn containers(assignment: &Assignment, place: &Place) -> Result<Vec<P
         _ => place,
     };
     if let Some(pod) = &spec.run.pod {
-        return pod_containers(assignment, spec, pod, place);
+        return pod_containers(assignment, spec, pod, place, name);
     }
-    let name = spec.run.container_name().map_or_else(|| assignment.instance.to_string(), str::to_owned);
+    let name = spec.run.container_name().unwrap_or(name).to_owned();
     let force_pull = spec.run.force_pull;
     let (body, wanted) = container(assignment, spec, place)?;
     Ok(vec![Piece { name, force_pull, body, wanted }])
@@ -168,11 +178,6 @@ fn check_granted(run: &RunSpec, place: &Place) -> Result<(), SpecError> {
         Some((key, value)) => Err(SpecError::BoundedLog { asked: format!("{key}={value}") }),
         None => Ok(()),
     }
-}
-
-/// The name of a pod's container.
-pub(super) fn member_name(instance: cluster::InstanceId, container: &str) -> String {
-    format!("{instance}.{container}")
 }
 
 /// An app's container.
@@ -224,7 +229,13 @@ fn dns_aliases(run: &RunSpec) -> Option<bollard::models::NetworkingConfig> {
 }
 
 /// The container that holds a pod's network, and behind it those that the user named.
-fn pod_containers(assignment: &Assignment, spec: &AppSpec, pod: &Pod, place: &Place) -> Result<Vec<Piece>, SpecError> {
+fn pod_containers(
+    assignment: &Assignment,
+    spec: &AppSpec,
+    pod: &Pod,
+    place: &Place,
+    first: &str,
+) -> Result<Vec<Piece>, SpecError> {
     let names: Vec<&str> = pod.containers.iter().map(|it| it.name.as_str()).collect();
     let mut labels = labels(assignment, place);
     let mut host_config = host_config(Resources { memory_bytes: MIN_MEMORY_BYTES, ..Resources::default() }, place);
@@ -245,10 +256,10 @@ fn pod_containers(assignment: &Assignment, spec: &AppSpec, pod: &Pod, place: &Pl
     if spec.run.network != Network::Host {
         map_ports(&mut body, assignment, spec);
     }
-    let mut pieces = vec![Piece { name: assignment.instance.to_string(), force_pull: false, body, wanted: Vec::new() }];
+    let mut pieces = vec![Piece { name: first.to_owned(), force_pull: false, body, wanted: Vec::new() }];
     for container in &pod.containers {
-        let name = member_name(assignment.instance, &container.name);
-        let (body, wanted) = member(assignment, spec, pod, container, place)?;
+        let name = member_name(first, &container.name);
+        let (body, wanted) = member(assignment, spec, pod, container, place, first)?;
         pieces.push(Piece { name, force_pull: container.force_pull, body, wanted });
     }
     Ok(pieces)
@@ -261,6 +272,7 @@ fn member(
     pod: &Pod,
     container: &PodContainer,
     place: &Place,
+    first: &str,
 ) -> Result<(ContainerCreateBody, Vec<Wanted>), SpecError> {
     let (entrypoint, cmd) = match &container.command {
         None => (None, None),
@@ -273,7 +285,7 @@ fn member(
     let mut host_config = host_config(container.resources, place);
     host_config.network_mode = Some(match spec.run.network {
         Network::Host => "host".to_owned(),
-        Network::Bridge | Network::Container { .. } => format!("container:{}", assignment.instance),
+        Network::Bridge | Network::Container { .. } => format!("container:{first}"),
     });
     let mut mounted = Mounted::default();
     if !container.fetch.is_empty() {
@@ -453,10 +465,11 @@ pub(super) fn sandboxes<'a>(assignment: &'a Assignment, dirs: &Dirs) -> Vec<(Pat
 /// What holds for every container.
 fn host_config(resources: Resources, place: &Place) -> HostConfig {
     let memory = Some(resources.memory_bytes).filter(|it| *it > 0);
+    let pids = memory.map_or(PIDS_WITHOUT_MEMORY_LIMIT, |it| ((it >> 20) * PIDS_PER_MIB).clamp(PIDS_MIN, PIDS_MAX));
     HostConfig {
         cpu_shares: Some((resources.cpu_milli * SHARES_PER_CPU / 1000).max(MIN_SHARES) as i64),
         memory: memory.map(|it| it.max(MIN_MEMORY_BYTES) as i64),
-        pids_limit: Some(PIDS_LIMIT),
+        pids_limit: Some(pids as i64),
         cap_drop: Some(vec!["NET_RAW".to_owned()]),
         security_opt: Some(vec!["no-new-privileges".to_owned()]),
         log_config: match place.log {

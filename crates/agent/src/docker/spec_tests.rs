@@ -75,7 +75,7 @@ fn made_with(spec: AppSpec, ports: &[u16], log: LogBound) -> Result<Vec<(String,
     };
     let reservation = spec.is_resident().then(instance);
     let assignment = Assignment { ports: ports.to_vec(), reservation, ..testing::assignment(instance(), spec) };
-    let pieces = containers(&assignment, &place)?;
+    let pieces = containers(&assignment, &place, &instance().to_string())?;
     Ok(pieces.into_iter().map(|it| (it.name, serde_json::to_value(it.body).unwrap())).collect())
 }
 
@@ -423,6 +423,18 @@ fn a_container_has_the_name_that_its_app_gives_it_and_else_its_instances_id() {
     assert_eq!(named(&[("name", "web")]), "web");
     assert_eq!(named(&[("name", "web"), ("name", "web-2")]), "web-2", "the last one counts, as with Docker");
     assert_ne!(named(&[]), "web");
+}
+
+#[test]
+fn the_process_limit_grows_with_memory() {
+    let limit = |mib: u64, parameter: Option<&str>| {
+        let mut spec = spec();
+        spec.run.resources.memory_bytes = mib << 20;
+        spec.run.parameters.extend(parameter.map(|it| ("pids-limit".to_owned(), it.to_owned())));
+        made(spec, &[]).unwrap()["HostConfig"]["PidsLimit"].as_u64().unwrap()
+    };
+    assert_eq!([32, 1024, 16_384, 1 << 20, 0].map(|it| limit(it, None)), [4096, 32_768, 524_288, 4_194_304, 65_536]);
+    assert_eq!([limit(32, Some("50000")), limit(16_384, Some("100"))], [50_000, 100]);
 }
 
 #[test]

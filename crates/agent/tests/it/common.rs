@@ -350,6 +350,11 @@ pub(crate) fn app(cmd: &str) -> AppSpec {
     spec
 }
 
+/// The name of the container of an instance of [`app`].
+pub(crate) fn container_of(instance: InstanceId) -> String {
+    format!("web.test.{instance}")
+}
+
 /// A web server that answers 200 at `/ok`, and sleeps well.
 pub(crate) const WEB: &str = "mkdir -p /tmp/www; echo fine > /tmp/www/ok; exec httpd -f -p 8080 -h /tmp/www";
 

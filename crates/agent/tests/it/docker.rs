@@ -1,6 +1,6 @@
 //! The agent on a real Docker engine.
 
-use crate::common::{Running, Scheduler, WEB, app, check, docker, docker_is_here, free_port, wait_for};
+use crate::common::{Running, Scheduler, WEB, app, check, container_of, docker, docker_is_here, free_port, wait_for};
 use cluster::agent::{Assignment, Seen};
 use cluster::{CheckPort, EndKind, Health, HealthKind};
 use std::path::Path;
@@ -33,7 +33,7 @@ async fn an_instance_starts_serves_dies_and_goes() {
     assert!(ip.is_some_and(|it| it.starts_with("172.")));
     assert!(checks.iter().all(|it| it.alive && it.first_success.is_some()));
 
-    let name = first.instance.to_string();
+    let name = container_of(first.instance);
     let (_, labels) = docker(&["inspect", "--format", "{{json .Config.Labels}}", &name]);
     assert!(
         labels.contains("\"ekiden.app\":\"/test/web\"") && labels.contains("\"MESOS_TASK_ID\":\"test_web."),
@@ -169,10 +169,10 @@ async fn a_renamed_container_on_a_renamed_node_is_still_the_same_instance() {
     let before = scheduler.containers();
     agent.end().await.unwrap();
     for it in [&kept, &orphan] {
-        assert!(docker(&["rename", &it.instance.to_string(), &format!("by-hand-{}", it.instance)]).0);
+        assert!(docker(&["rename", &container_of(it.instance), &format!("by-hand-{}", it.instance)]).0);
     }
     // Somebody else's container has the name meanwhile.
-    let impostor = kept.instance.to_string();
+    let impostor = container_of(kept.instance);
     assert!(docker(&["create", "--name", &impostor, crate::common::IMAGE, "true"]).0);
     scheduler.forget(orphan.instance);
     scheduler.book.lock().unwrap().seen.clear();
@@ -351,7 +351,7 @@ async fn options_of_docker_arrive_where_the_operator_allows_them() {
         wait_for("start", || scheduler.is_running(it.instance)).await;
     }
     let inspect = |what: &str, instance: cluster::InstanceId| {
-        docker(&["inspect", "--format", what, &instance.to_string()]).1.trim().to_owned()
+        docker(&["inspect", "--format", what, &container_of(instance)]).1.trim().to_owned()
     };
     let (_, own) = docker(&["info", "--format", "{{.LoggingDriver}}"]);
     assert_eq!(inspect("{{.HostConfig.LogConfig.Type}}", plain.instance), own.trim(), "the engine's own driver counts");
@@ -420,9 +420,43 @@ async fn logs_are_bounded_where_the_operator_demands_it() {
     let it = scheduler.launch(app("sleep 1000"));
     scheduler.assign(std::slice::from_ref(&it));
     wait_for("start", || scheduler.is_running(it.instance)).await;
-    let (_, log) = docker(&["inspect", "--format", "{{json .HostConfig.LogConfig}}", &it.instance.to_string()]);
+    let (_, log) = docker(&["inspect", "--format", "{{json .HostConfig.LogConfig}}", &container_of(it.instance)]);
     assert_eq!(log.trim(), r#"{"Type":"json-file","Config":{"max-file":"3","max-size":"1024k"}}"#);
     scheduler.stop(it.instance);
     wait_for("removal", || scheduler.is_removed(it.instance)).await;
     agent.end().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn containers_named_by_an_earlier_release_are_neither_doubled_nor_restarted() {
+    if !docker_is_here() {
+        return;
+    }
+    let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
+    let mut spec = app("exec sleep 1000");
+    spec.policy.health_checks = vec![check(HealthKind::Command { value: "true".into() })];
+    // The earlier agent was stopped before it could report either, and had started only the first.
+    let launched = [scheduler.launch(spec.clone()), scheduler.launch(spec)];
+    let names = launched.each_ref().map(|it| it.instance.to_string());
+    let cluster = format!("--label={}={}", agent::LABEL_CLUSTER, scheduler.cluster);
+    for name in &names {
+        let instance = format!("--label={}={name}", agent::LABEL_INSTANCE);
+        assert!(docker(&["create", "--name", name, &cluster, &instance, crate::common::IMAGE, "sleep", "1000"]).0);
+    }
+    assert!(docker(&["start", &names[0]]).0);
+    let state = |name: &str| docker(&["inspect", "--format", "{{.State.Status}} {{.State.StartedAt}}", name]).1;
+    let before = state(&names[0]);
+
+    scheduler.assign(&launched);
+    let _agent = Running::new(scheduler.args(dir.path()));
+    for it in &launched {
+        wait_for("health", || scheduler.health(it.instance) == Some(Health::Healthy)).await;
+    }
+    assert_eq!((scheduler.containers().len(), state(&names[0])), (2, before));
+    assert!(state(&names[1]).starts_with("running"));
+    for it in &launched {
+        scheduler.stop(it.instance);
+        wait_for("removal", || scheduler.is_removed(it.instance)).await;
+    }
+    assert_eq!(scheduler.containers(), [] as [&str; 0]);
 }

@@ -1,6 +1,6 @@
 //! The agent on an engine made up here, which lies, stumbles and forgets.
 
-use crate::common::{Running, Scheduler, app, wait_for};
+use crate::common::{Running, Scheduler, app, container_of, wait_for};
 use cluster::EndKind;
 use cluster::agent::Seen;
 use http_body_util::Full;
@@ -22,6 +22,8 @@ struct Engine {
     images: BTreeSet<String>,
     /// Every call, `GET /info`.
     calls: Vec<String>,
+    /// The newest API version that it reports. It then rejects every other call that does not name that version.
+    api_version: Option<&'static str>,
     /// The credentials of each pull, as they came.
     credentials: Vec<String>,
     /// What comes first to a call that begins so: its place is taken by the next.
@@ -42,6 +44,12 @@ enum Trouble {
 impl Engine {
     fn answer(&mut self, method: &Method, path: &str, query: &str, body: &Value) -> (u16, Value) {
         let parts: Vec<&str> = path.split('/').filter(|it| !it.is_empty()).collect();
+        let parts = match (self.api_version, parts.split_first()) {
+            (Some(version), Some((&"version", _))) => return (200, json!({"ApiVersion": version})),
+            (Some(version), Some((first, rest))) if first.strip_prefix('v') == Some(version) => rest.to_vec(),
+            (Some(_), _) => return (400, json!({"message": "client version is not supported"})),
+            (None, _) => parts,
+        };
         let missing = || (404, json!({"message": "No such container"}));
         match (method, parts.as_slice()) {
             (&Method::GET, ["info"]) => (200, json!({"ServerVersion": "made up", "LiveRestoreEnabled": true})),
@@ -262,5 +270,17 @@ async fn a_list_that_lies_ends_nothing() {
     desk.engine.lock().unwrap().containers = hidden;
     wait_for("the other instance", || desk.scheduler.is_running(other.instance)).await;
     assert!(desk.scheduler.is_running(it.instance));
-    assert_eq!(desk.calls(&format!("POST /containers/{}/start", it.instance)), 1, "it was started once");
+    assert_eq!(desk.calls(&format!("POST /containers/{}/start", container_of(it.instance))), 1, "it was started once");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_api_version_follows_the_daemon() {
+    let desk = Desk::new(&[crate::common::IMAGE], None).await;
+    for version in ["1.44", "1.41"] {
+        desk.engine.lock().unwrap().api_version = Some(version);
+        let it = desk.scheduler.launch(app("true"));
+        desk.scheduler.assign(std::slice::from_ref(&it));
+        wait_for("a running instance", || desk.scheduler.is_running(it.instance)).await;
+        assert_eq!(desk.calls(&format!("POST /v{version}/containers/{}/start", container_of(it.instance))), 1);
+    }
 }

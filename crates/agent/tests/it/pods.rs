@@ -1,6 +1,6 @@
 //! Pods and networks on a real Docker engine.
 
-use crate::common::{IMAGE, Running, Scheduler, app, check, docker, docker_is_here, wait_for};
+use crate::common::{IMAGE, Running, Scheduler, app, check, container_of, docker, docker_is_here, wait_for};
 use cluster::agent::Seen;
 use cluster::{
     AppSpec, CheckPort, EndKind, Health, HealthKind, Mount, Network, Pod, PodCommand, PodContainer, PodVolume,
@@ -63,7 +63,8 @@ async fn a_pod_runs_is_adopted_ends_and_goes_as_one() {
     assert!(ip.is_some_and(|it| it.starts_with("172.")));
     assert_eq!(scheduler.containers().len(), 3);
 
-    let (main, web, side) = (it.instance.to_string(), format!("{}.web", it.instance), format!("{}.side", it.instance));
+    let main = container_of(it.instance);
+    let (web, side) = (format!("{main}.web"), format!("{main}.side"));
     let (_, env) = docker(&["exec", &side, "env"]);
     let port = it.ports[0];
     for expect in [
@@ -135,7 +136,7 @@ async fn a_pod_that_cannot_start_or_loses_its_network_leaves_nothing() {
     let it = scheduler.launch(pod());
     scheduler.assign(std::slice::from_ref(&it));
     wait_for("health", || scheduler.health(it.instance) == Some(Health::Healthy)).await;
-    docker(&["rm", "-f", &it.instance.to_string()]);
+    docker(&["rm", "-f", &container_of(it.instance)]);
     let end = scheduler.ended(it.instance).await;
     // It is seen dead, or gone already.
     assert!(end.message.contains("the container that holds the pod's network"), "{end:?}");
@@ -164,7 +165,7 @@ async fn a_pod_lives_in_the_node_s_network_too_and_keeps_its_own_grace() {
     let it = scheduler.launch(spec);
     scheduler.assign(std::slice::from_ref(&it));
     wait_for("health", || scheduler.health(it.instance) == Some(Health::Healthy)).await;
-    let web = format!("{}.web", it.instance);
+    let web = format!("{}.web", container_of(it.instance));
     assert_eq!(of_pod(&web, "{{.HostConfig.NetworkMode}}"), "host");
     let (_, env) = docker(&["exec", &web, "env"]);
     assert!(env.contains(&format!("ENDPOINT_HTTP_API={}", it.ports[0])) && !env.contains("EP_CONTAINER"), "{env}");
@@ -213,7 +214,7 @@ async fn apps_join_a_network_by_name_which_is_made_where_it_is_missing() {
     let prefix: String = subnet.split('.').take(2).collect::<Vec<_>>().join(".");
     let Some(Seen::Running { ip: Some(ip), .. }) = scheduler.seen(launched[0].instance) else { panic!() };
     assert!(ip.starts_with(&prefix), "{ip} in {subnet}");
-    let id = launched[0].instance.to_string();
+    let id = container_of(launched[0].instance);
     let ports = of_pod(&id, "{{range $port, $to := .NetworkSettings.Ports}}{{$port}} {{end}}");
     let host = launched[0].ports[0];
     assert_eq!(ports.trim(), format!("{host}/tcp {host}/udp"));

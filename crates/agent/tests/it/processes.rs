@@ -1,6 +1,6 @@
 //! What the agent has done inside of containers, and who answers it, on a real Docker engine.
 
-use crate::common::{Running, Scheduler, app, cache, check, docker, docker_is_here, wait_for};
+use crate::common::{Running, Scheduler, app, cache, check, container_of, docker, docker_is_here, wait_for};
 use cluster::agent::{Assignment, Seen};
 use cluster::{AppSpec, Health, HealthCheck, HealthKind, Network, ReadinessCheck};
 use std::process::Command;
@@ -28,7 +28,7 @@ fn failures(scheduler: &Scheduler, it: &Assignment) -> (u64, String) {
 
 /// The command lines of a container's processes.
 fn processes(it: &Assignment) -> Vec<String> {
-    let (_, text) = docker(&["top", &it.instance.to_string(), "-eo", "pid,args"]);
+    let (_, text) = docker(&["top", &container_of(it.instance), "-eo", "pid,args"]);
     text.lines().skip(1).map(|it| it.trim().to_owned()).collect()
 }
 
@@ -39,7 +39,7 @@ fn left(it: &Assignment, sign: &str) -> Vec<String> {
 /// How many children of the container's first process have ended and are not waited for. Asked of the kernel, as a
 /// control group, and so `docker top`, has forgotten them.
 fn unreaped(it: &Assignment) -> usize {
-    let (_, first) = docker(&["inspect", "-f", "{{.State.Pid}}", &it.instance.to_string()]);
+    let (_, first) = docker(&["inspect", "-f", "{{.State.Pid}}", &container_of(it.instance)]);
     let sign = format!(") Z {} ", first.trim());
     let all = std::fs::read_dir("/proc").unwrap().flatten();
     all.filter_map(|it| std::fs::read_to_string(it.path().join("stat")).ok()).filter(|it| it.contains(&sign)).count()

@@ -1,6 +1,6 @@
 //! What is mounted into containers, on a real Docker engine: volumes that stay, sandboxes, and what is fetched.
 
-use crate::common::{Running, Scheduler, app, docker, docker_is_here, wait_for};
+use crate::common::{Running, Scheduler, app, container_of, docker, docker_is_here, wait_for};
 use cluster::agent::{Assignment, Seen};
 use cluster::{AppSpec, EndKind, ExternalVolume, Fetch, InstanceId, PersistentVolume, Volume, VolumeMode};
 use std::collections::BTreeMap;
@@ -75,7 +75,7 @@ async fn host_volumes_are_the_directories_that_were_checked_and_leave_nothing() 
     // A running container has its mount; whatever is swapped on the node, and whoever looks after it.
     std::fs::rename(node.join("allowed/data"), node.join("allowed/moved")).unwrap();
     std::os::unix::fs::symlink("../secret", node.join("allowed/data")).unwrap();
-    let name = writer.instance.to_string();
+    let name = container_of(writer.instance);
     assert_eq!(docker(&["exec", &name, "cat", "/data/f"]).1, "data");
     agent.kill().await;
     // As a crash between mount and start leaves it.
@@ -128,7 +128,7 @@ async fn data_outlive_instances_and_agents_until_their_end_is_ordered() {
     let first = on(None, scheduler.launch(spec));
     scheduler.assign(std::slice::from_ref(&first));
     wait_for("the first", || scheduler.is_running(first.instance)).await;
-    let name = first.instance.to_string();
+    let name = container_of(first.instance);
     wait_for("the files", || docker(&["exec", &name, "cat", "/var/lib/db/f"]).1 == "two").await;
     agent.kill().await;
     let agent = Running::new(scheduler.args(dir.path()));

@@ -108,3 +108,60 @@ async fn a_registry_that_is_away_holds_up_one_deploy_and_not_the_next() {
     }
     assert_eq!(world.fake.image_queries().len(), 2);
 }
+
+#[tokio::test]
+async fn every_way_to_deploy_warns_about_a_tag_that_was_not_pinned() {
+    let world = World::new();
+    world.fake.set_image("r.example/limited:1", "toomanyrequests");
+    let app = |id: &str| with(id, "r.example/limited:1");
+    let mut mistyped = app("/b");
+    mistyped["instnaces"] = 1.into();
+    for (line, body) in [
+        ("POST /v2/apps", app("/a")),
+        ("PUT /v2/apps/b", mistyped),
+        ("POST /v2/groups", json!({ "id": "/g", "apps": [app("/g/a")] })),
+        ("POST /v3/deploy", json!({ "apps": [app("/c")] })),
+    ] {
+        let answer = world.ask(line, body).await;
+        assert!(answer.status < 300, "{line}: {}", answer.text);
+        let warnings = answer.header("x-ekiden-warnings");
+        assert_eq!(
+            warnings.matches("r.example/limited:1: cannot pin the tag to a digest (n1: toomany").count(),
+            1,
+            "{line}"
+        );
+        assert_eq!(warnings.contains("instnaces"), line.starts_with("PUT"), "{warnings}");
+    }
+    assert_eq!(world.fake.image_queries().len(), 4, "one lookup per request");
+    world.fake.settle();
+    let refresh = json!({ "apps": [{ "id": "/a", "image": "r.example/limited:1" }], "refresh": true });
+    let plan = world.ask("POST /v3/plan", refresh).await.json();
+    assert_eq!(plan["warnings"][0]["path"], "r.example/limited:1", "{plan}");
+}
+
+#[tokio::test]
+async fn a_rejected_lookup_does_not_affect_other_images() {
+    let world = World::new();
+    world.fake.set_image("r.example/private:1", "no basic auth credentials");
+    world.fake.set_image("r.example/public:1", ONE);
+    world.run(with("/private", "r.example/private:1")).await;
+    for (id, image, pinned) in [("/public", "r.example/public:1", 1), ("/local", "built-on-the-node:1", 0)] {
+        let answer = world.ask("POST /v2/apps", with(id, image)).await;
+        assert_eq!((answer.headers.get("x-ekiden-warnings"), world.digests(id).len()), (None, pinned), "{id}");
+    }
+}
+
+#[tokio::test]
+async fn every_kept_version_needs_its_image() {
+    let world = World::new();
+    world.fake.set_image("r.example/web:1", ONE);
+    for (id, image) in [("/web", "r.example/web:1"), ("/removed", "redis"), ("/other", "r.example/other:1")] {
+        world.run(with(id, image)).await;
+    }
+    assert_eq!(world.ask("PUT /v2/apps/web", with("/web", "r.example/web:2")).await.status, 200);
+    assert_eq!(world.ask("DELETE /v2/apps/removed", Value::Null).await.status, 200);
+    world.fake.settle();
+    let repositories = ["r.example/web", "docker.io/library/redis"].map(str::to_owned).into();
+    let needed: Vec<String> = world.fake.state().needed_images(&repositories).into_iter().collect();
+    assert_eq!(needed, [format!("r.example/web:1@{ONE}"), "r.example/web:2".to_owned(), "redis".to_owned()]);
+}

@@ -10,6 +10,7 @@ mod dial;
 mod effect;
 mod engine;
 mod health;
+pub mod images;
 mod known;
 mod machine;
 mod pace;
@@ -34,7 +35,9 @@ pub use effect::{Done, Get, Input, Keeping, Kept, Listed, Listing, Maker, Note, 
 pub use health::{Answer, Checks, Outcome};
 pub use machine::{Agent, Counts, Runs, Settings};
 pub use pace::Pace;
-pub use parameters::{PARAMETERS, ParameterError, bytes, check_parameter, device, parameter_allowed, publish, ulimit};
+pub use parameters::{
+    PARAMETERS, PIDS_MAX, ParameterError, bytes, check_parameter, device, parameter_allowed, publish, ulimit,
+};
 pub use parts::Parts;
 pub use plan::{Container, Exit, Next, Wanted, end_of, next};
 pub use pod::{Part, Role, fold, fold_list};

@@ -7,6 +7,9 @@
 use crate::model::{BY_GRANT, InstanceId};
 use std::net::IpAddr;
 
+/// The highest `pids-limit`: the most processes and threads that Linux supports.
+pub const PIDS_MAX: u64 = 4_194_304;
+
 /// The options an app may set, with what their values mean; names as in `docker run --help`.
 pub const PARAMETERS: &[(&str, &str)] = &[
     ("add-host", "one more line of /etc/hosts, name:address; may be repeated"),
@@ -24,7 +27,7 @@ pub const PARAMETERS: &[(&str, &str)] = &[
     ("memory-swap", "memory and swap together, such as 256m; -1 without limit"),
     ("no-healthcheck", "true: the image's own HEALTHCHECK is off"),
     ("oom-score-adj", "0 to 1000: who goes first when the machine has no memory left"),
-    ("pids-limit", "most processes and threads, 1 to 4096"),
+    ("pids-limit", "most processes and threads, 1 to 4194304"),
     ("read-only", "true: the root file system cannot be written"),
     ("shm-size", "size of /dev/shm, such as 64m"),
     ("stop-signal", "the polite signal, such as SIGINT"),
@@ -102,7 +105,7 @@ pub fn check_parameter(key: &str, value: &str) -> Result<(), ParameterError> {
         "shm-size" | "memory-reservation" => bytes(value).is_none().then_some("a size such as '64m'"),
         "memory-swap" => (value != "-1" && bytes(value).is_none()).then_some("a size such as '256m', or '-1'"),
         "oom-score-adj" => (!matches!(value.parse::<i64>(), Ok(0..=1000))).then_some("a whole number from 0 to 1000"),
-        "pids-limit" => (!matches!(value.parse::<i64>(), Ok(1..=4096))).then_some("a whole number from 1 to 4096"),
+        "pids-limit" => (!matches!(value.parse::<u64>(), Ok(1..=PIDS_MAX))).then_some("a whole number from 1 to 4194304"),
         "tmpfs" => (!value.starts_with('/')).then_some("an absolute path, with options after a colon"),
         "ulimit" => ulimit(value).is_none().then_some("of the form 'name=soft[:hard]'"),
         _ => value.is_empty().then_some("not empty"),
@@ -250,6 +253,7 @@ mod tests {
             ("memory-swap", "-1", "much"),
             ("pids-limit", "100", "0"),
             ("pids-limit", "4096", "-1"),
+            ("pids-limit", "4194304", "4194305"),
             ("oom-score-adj", "500", "-500"),
             ("tmpfs", "/run:size=64m", "run"),
             ("ulimit", "nofile=1024:2048", "nofile"),

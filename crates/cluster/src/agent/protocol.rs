@@ -19,7 +19,7 @@ pub const PROTOCOL: u32 = 1;
 /// An instance that is not among the assignments is *not* to be touched: only `stop` ends one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Assignment {
-    /// Which instance; also the container's name.
+    /// Which instance.
     pub instance: InstanceId,
     /// Its app.
     pub app: AppId,

@@ -52,16 +52,27 @@ pub(crate) fn running(cluster: &str) -> BTreeMap<String, String> {
     running.collect()
 }
 
-/// What the engine says of a container; nothing if it is gone.
+/// The container id of an app's instance. Any other text, such as a container's id or name, is returned unchanged.
+pub(crate) fn container_of(instance: &str) -> String {
+    if instance.len() != 36 {
+        return instance.to_owned();
+    }
+    let filter = format!("label=ekiden.instance={instance}");
+    let ids = says("docker", &["ps", "--all", "--quiet", "--filter", &filter]);
+    // The oldest comes last. In a pod, it holds the network.
+    ids.lines().next_back().unwrap_or(instance).to_owned()
+}
+
+/// What the engine says of a container, or of an instance's container; nothing if it is gone.
 pub(crate) fn inspect(container: &str) -> Option<Value> {
-    let output = run("docker", &["inspect", "--type", "container", container]);
+    let output = run("docker", &["inspect", "--type", "container", &container_of(container)]);
     let mut all: Value = serde_json::from_slice(&output.stdout).ok()?;
     all.get_mut(0).map(Value::take)
 }
 
 /// `docker kill`.
 pub(crate) fn kill(container: &str) {
-    says("docker", &["kill", container]);
+    says("docker", &["kill", &container_of(container)]);
 }
 
 /// Removes all containers of a cluster, running or not, whose agents are dead.

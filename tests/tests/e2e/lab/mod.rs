@@ -238,7 +238,8 @@ impl Lab {
 
     /// The apps of all containers on a machine, by their instances.
     fn containers(&self, n: u64) -> BTreeMap<String, String> {
-        let said = self.docker(n, &["ps", "--all", "--format", r#"{{.Names}} {{.Label "ekiden.app"}}"#]);
+        let said =
+            self.docker(n, &["ps", "--all", "--format", r#"{{.Label "ekiden.instance"}} {{.Label "ekiden.app"}}"#]);
         said.lines().filter_map(|it| it.split_once(' ')).map(|(name, app)| (name.to_owned(), app.to_owned())).collect()
     }
 

@@ -31,11 +31,11 @@ impl Witness {
         let since = UNIX_EPOCH.elapsed().expect("it is later").as_secs_f64();
         let machine = |n| {
             let args = format!(
-                "--host unix://{}/docker.sock events --since {since:.3} --filter event=start --filter event=die \
-                 --format {{{{.Action}}}}={{{{.Actor.Attributes.name}}}}",
+                "--host unix://{}/docker.sock events --since {since:.3} --filter event=start --filter event=die",
                 lab.own(n)
             );
-            let (args, log) = (args.split(' ').collect::<Vec<_>>(), logs.path(&n.to_string()));
+            let format = ["--format", r#"{{.Action}}={{index .Actor.Attributes "ekiden.instance"}}"#];
+            let (args, log) = (args.split(' ').chain(format).collect::<Vec<_>>(), logs.path(&n.to_string()));
             let events = Process::start("a witness", Path::new("docker"), &args, &log);
             Machine { n, ran: lab.containers(n), n_lost: n_lost(lab, n), events }
         };

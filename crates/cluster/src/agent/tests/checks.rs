@@ -96,6 +96,10 @@ fn health_checks_go_where_they_are_told() {
     let get = |host: &str, port| get_in(false, host, port);
     // There any program of the node may be the one that answers.
     let get_there = |host: &str, port| get_in(true, host, port);
+    let tcp = |port| HealthKind::Tcp { port };
+    let connect = |host: &str, port, forwarded_to, host_network| {
+        Ok(Probe::Tcp { host: host.into(), port, forwarded_to, host_network })
+    };
     let no_ipv6 = "the instance has no IPv6 address: its Docker network gives it none";
     let (bridge, host) = (Network::Bridge, Network::Host);
     let mesh = Network::Container { name: "mesh".into(), labels: BTreeMap::new() };
@@ -110,6 +114,11 @@ fn health_checks_go_where_they_are_told() {
         (http(CheckPort::Index(1)), false, None, &mesh, Ok(get("172.17.0.2", 1025))),
         (http(CheckPort::Index(1)), true, Some("fd00::2"), &mesh, Ok(get("fd00::2", 1025))),
         (http(CheckPort::Index(0)), true, None, &bridge, Err(no_ipv6)),
+        (tcp(CheckPort::Index(0)), false, None, &bridge, connect("10.0.0.1", 31_000, Some(8080), false)),
+        (tcp(CheckPort::Index(0)), false, None, &mesh, connect("10.0.0.1", 31_000, Some(8080), false)),
+        (tcp(CheckPort::Index(1)), false, None, &mesh, connect("172.17.0.2", 1025, None, false)),
+        (tcp(CheckPort::Index(0)), true, Some("fd00::2"), &bridge, connect("fd00::2", 8080, None, false)),
+        (tcp(CheckPort::Index(0)), false, None, &host, connect("10.0.0.1", 31_000, None, true)),
         (http(CheckPort::Index(7)), false, None, &bridge, Err("there is no such port")),
         (
             HealthKind::Command { value: "true".into() },
