@@ -85,9 +85,9 @@ fn a_preview_begins_with_the_data_of_a_snapshot_and_one_that_was_cut_short_is_re
 
     // What cannot be begun with destroys nothing.
     does(66, &["data", "import", app, "mistyped", "--yes"]);
-    does(0, &["data", "snapshot", "/staging/files"]);
-    let refused = does(65, &["data", "import", app, "/staging/files", "--yes"]);
-    assert!(refused.err.contains("is for apps in /staging"), "{refused:?}");
+    does(0, &["data", "snapshot", "/staging/files", "--name", "/private/files"]);
+    let refused = does(65, &["data", "import", app, "/private/files", "--yes"]);
+    assert!(refused.err.contains("is for apps in /private"), "{refused:?}");
     has(app, "of-files");
 
     // Half a snapshot is none, and nobody starts with it.
