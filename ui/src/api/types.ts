@@ -1639,6 +1639,8 @@ export interface AppInstances {
   unhealthy: number;
   /** Those on nodes that are lost: nobody knows how they are. */
   lost: number;
+  /** Running instances that have an earlier definition than the desired one. Absent if there are none. */
+  outdated?: number;
   /** Whether the app has health checks. */
   checked: boolean;
 }
