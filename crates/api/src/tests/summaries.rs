@@ -156,3 +156,19 @@ async fn the_queue_and_the_status_name_the_same_time() {
         assert_eq!((&it["since"], &it["count"]), (&summary["since"], &summary["instances"]["missing"]), "{app}");
     }
 }
+
+#[tokio::test]
+async fn an_app_blocked_by_its_release_command_reports_the_previous_image() {
+    let world = World::new();
+    world.run(app("/web", 1)).await;
+    let summary = async || world.ask("GET /v3/apps/web", Value::Null).await.json();
+    let image = json!({ "docker": { "image": "nginx:new" } });
+    let update = json!({ "container": image, "labels": { "EKIDEN_RELEASE_EXEC": "migrate" } });
+    assert_eq!(world.ask("PATCH /v2/apps/web", update).await.status, 200);
+    let cancel = format!("DELETE /v2/deployments/{}?force=true", summary().await["deployment"].as_str().unwrap());
+    assert_eq!(world.ask(&cancel, Value::Null).await.status, 202);
+
+    let blocked = summary().await;
+    assert!(blocked["reason"].as_str().unwrap().contains("has not succeeded"), "{blocked}");
+    assert_eq!((&blocked["runningImages"], &blocked["instances"]["outdated"]), (&json!(["nginx:1.25"]), &json!(1)));
+}

@@ -65,8 +65,8 @@ fn outdated_versions(state: &State, app: &App) -> Vec<String> {
 
 /// The images of the running instances, or none if they all run the desired image.
 fn running_images(state: &State, app: &App) -> Vec<String> {
-    // The tally counts earlier versions as new for a job, and while an app waits for its turn in a deployment.
-    if state.tally(app).old.running == 0 && app.held.is_none() && !app.is_job() {
+    // The tally counts earlier versions as new for a job, and while an app is held at an earlier version.
+    if state.tally(app).old.running == 0 && !is_held_back(app) && !app.is_job() {
         return Vec::new();
     }
     let running = state.instances_of(app).filter(|it| it.is_running());
@@ -77,12 +77,17 @@ fn running_images(state: &State, app: &App) -> Vec<String> {
     images.into_iter().collect()
 }
 
+/// Whether an app stays on an earlier definition, because it waits for its turn or its release command has not succeeded.
+fn is_held_back(app: &App) -> bool {
+    app.aim().is_some_and(|it| it.run != app.current.run)
+}
+
 fn instances(state: &State, it: &App, now: Moment) -> v3::AppInstances {
     let Tally { new, old, .. } = state.tally(it);
     // While an app is held at an earlier version, the tally counts the instances of that version as new.
-    let is_held_back = !it.is_job() && it.aim().is_some_and(|aim| aim.run != it.current.run);
+    let held_back = if is_held_back(it) && !it.is_job() { new.running } else { 0 };
     v3::AppInstances {
-        outdated: old.running + if is_held_back { new.running } else { 0 },
+        outdated: old.running + held_back,
         wanted: it.current.spec.instances,
         missing: rollout::missing(state, it, now),
         staged: new.staged + old.staged,
