@@ -89,6 +89,17 @@ impl Cluster {
     }
 }
 
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            for id in 1..=self.servers.len() {
+                let log = fs::read_to_string(self.log(&format!("server-{id}"))).unwrap_or_default();
+                eprintln!("--- log of server {id}:\n{log}");
+            }
+        }
+    }
+}
+
 #[test]
 fn a_lone_server_bootstraps_and_enrolls_loopback_agents_until_it_has_a_token() {
     let cluster = Cluster::new(1, "");

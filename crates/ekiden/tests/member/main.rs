@@ -13,6 +13,7 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 /// Nothing takes longer.
@@ -93,9 +94,13 @@ impl Drop for Member {
     }
 }
 
-/// A port of the loopback that nobody listens on now.
+/// Returns an unused loopback port, a different one on each call. It is below the ephemeral range, so no outgoing
+/// connection takes it before the test listens on it.
 fn free() -> SocketAddr {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
+    static NEXT: AtomicU32 = AtomicU32::new(0);
+    let next = || NEXT.fetch_add(1, Ordering::Relaxed).wrapping_add(std::process::id().wrapping_mul(97));
+    let mut addresses = (0..1000).map(|_| SocketAddr::from(([127, 0, 0, 1], 12_000 + (next() % 7_000) as u16)));
+    addresses.find(|it| TcpListener::bind(it).is_ok()).unwrap()
 }
 
 /// A request on a connection of its own.
