@@ -46,7 +46,7 @@ upgrade: ## Upgrades a cluster of an earlier commit's program to this one, while
 	scripts/setup build docker busybox
 	scripts/ui --if-possible
 	cargo build --workspace --locked
-	EKIDEN_BEFORE=$$(scripts/earlier $(FROM)) EKIDEN_E2E=require \
+	before=$$(scripts/earlier $(FROM)) && EKIDEN_BEFORE=$$before EKIDEN_E2E=require \
 		scripts/with-docker cargo test --locked -p tests --test e2e -- upgrade --nocapture
 
 chaos: ## Breaks a cluster on machines of its own, again and again, and looks whether it heals: make chaos MINUTES=5 SEED=1
