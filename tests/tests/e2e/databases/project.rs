@@ -12,6 +12,11 @@ pub(super) fn repository(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
 }
 
+/// The ID of a local image. Unlike a tag, an ID is not looked up in a registry when it is deployed.
+pub(super) fn image_id(tag: &str) -> String {
+    says("docker", &["image", "inspect", "--format", "{{.Id}}", tag]).trim().to_owned()
+}
+
 /// Replaces text that must be there, so that a change to an example cannot disable part of a test.
 #[track_caller]
 pub(super) fn replace(text: &str, from: &str, to: &str) -> String {

@@ -1,7 +1,7 @@
 //! `examples/web-postgres` through its whole life, while clients write to it: no row is lost, and none reaches the wrong
 //! database.
 
-use super::project::{Project, replace, repository};
+use super::project::{Project, image_id, replace, repository};
 use super::writer::{WORDS, Writer, titles};
 use crate::harness::cluster::text;
 use crate::harness::process::{Scratch, run, says};
@@ -53,8 +53,12 @@ impl Drop for Network {
     }
 }
 
-fn image(version: usize) -> String {
+fn tag(version: usize) -> String {
     format!("ekiden-test-notes:{version}")
+}
+
+fn image(version: usize) -> String {
+    image_id(&tag(version))
 }
 
 /// Builds four versions from the example's Dockerfile, on a base image that already has the libraries.
@@ -70,7 +74,7 @@ fn build_versions() {
             scratch.write(&format!("migrations/10{version}.sql"), MIGRATIONS[version - 2]);
         }
         let argument = format!("VERSION={version}");
-        says("docker", &["build", "--quiet", "--build-arg", &argument, "--tag", &image(version), &context]);
+        says("docker", &["build", "--quiet", "--build-arg", &argument, "--tag", &tag(version), &context]);
     }
 }
 
@@ -210,8 +214,8 @@ impl Stack<'_> {
         let file = fs::read_to_string(repository(EXAMPLE).join("ekiden.yaml")).expect("the example has an app file");
         let changes = [
             ("image: notes:1", format!("image: {}", image(version))),
-            ("postgres:17", "ekiden-test-postgres:1".to_owned()),
-            ("redis:7", "ekiden-test-redis:1".to_owned()),
+            ("postgres:17", image_id("ekiden-test-postgres:1")),
+            ("redis:7", image_id("ekiden-test-redis:1")),
             ("network: notes", format!("network: {}", self.network)),
             // The nightly job must not become due during the test.
             ("30 3 * * *", "30 3 29 2 *".to_owned()),
