@@ -160,6 +160,7 @@ async fn the_queue_and_the_status_name_the_same_time() {
 #[tokio::test]
 async fn an_app_blocked_by_its_release_command_reports_the_previous_image() {
     let world = World::new();
+    world.fake.apply(cluster::Principal::Leader, cluster::Command::Raise { level: cluster::level::LEVEL }).unwrap();
     world.run(app("/web", 1)).await;
     let summary = async || world.ask("GET /v3/apps/web", Value::Null).await.json();
     let image = json!({ "docker": { "image": "nginx:new" } });
