@@ -235,6 +235,7 @@ fn recover(RecoverArgs { dir, yes }: &RecoverArgs) -> anyhow::Result<()> {
         others.join(", "),
     ));
     if !yes {
+        let dir = crate::leftovers::shell_word(&data_dir.to_string_lossy());
         say(&format!("Nothing is changed yet. To do it: `ekiden server recover --data-dir {dir} --yes`\n"));
         return Ok(());
     }

@@ -42,7 +42,7 @@ pub(crate) fn prepare(args: ServerArgs) -> Result<((ServerConfig, Option<Identit
     *joined = identity::members_of(data_dir).map_err(|it| wrong(it.to_string()))?;
     let is_trusted = enrollment.insecure_network || config.link_listen.ip().is_loopback();
     if identity.is_none() && (joined.is_some() || (members.len() > 1 && !is_trusted)) {
-        let dir = data_dir.display();
+        let dir = crate::leftovers::shell_word(&data_dir.to_string_lossy());
         return Err(wrong(format!(
             "{dir} has no certificate, and this server is one of several\n\
              On the first server of a new cluster, run: ekiden server init --data-dir {dir} --cluster {cluster} --id {id}\n\
