@@ -10,26 +10,10 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime};
 
+pub use crate::registry::Applicant;
+
 /// How long a vote binds the voter. A candidate must count its votes in less time than this.
 pub const VOTE_LEASE: Duration = Duration::from_secs(15);
-
-/// The process that requests a certificate without a join token.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Applicant {
-    /// An agent, with the node ID in its data directory if it has one.
-    Agent(Option<u64>),
-    /// A server from the static list of servers.
-    Server {
-        /// The configured cluster name.
-        cluster: String,
-        /// The configured server ID.
-        id: u64,
-        /// The random number that identifies its data directory.
-        disk: u64,
-        /// Whether it also requests a vote to create the CA.
-        is_candidate: bool,
-    },
-}
 
 /// The response to an [`Applicant`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,7 +1,6 @@
 //! What somebody who wants a certificate says, and what a member answers.
 
 use crate::authority::Authority;
-use crate::enrollment::Applicant;
 use crate::identity::Identity;
 use crate::keyring::Keyring;
 use crate::papers::Request;
@@ -42,6 +41,24 @@ pub enum Claim {
     Keys,
     /// It has neither a certificate nor a join token. The response is an [`enrollment::Response`](crate::enrollment::Response).
     Tokenless(Applicant),
+}
+
+/// The process that requests a certificate without a join token.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Applicant {
+    /// An agent, with the node ID in its data directory if it has one.
+    Agent(Option<u64>),
+    /// A server from the static list of servers.
+    Server {
+        /// The configured cluster name.
+        cluster: String,
+        /// The configured server ID.
+        id: u64,
+        /// The random number that identifies its data directory.
+        disk: u64,
+        /// Whether it also requests a vote to create the CA.
+        is_candidate: bool,
+    },
 }
 
 /// What it is answered: a certificate, or why it gets none.
