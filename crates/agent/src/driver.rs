@@ -307,7 +307,7 @@ impl Driver {
                 };
                 self.spawn(async move {
                     let listener = Listener { progress: Box::new(progress), slow: Box::new(slow) };
-                    let result = data.start(&docker, cluster, &assignment, listener, abandoned).await;
+                    let result = Box::pin(data.start(&docker, cluster, &assignment, listener, abandoned)).await;
                     Input::Done { instance, result }
                 });
             }

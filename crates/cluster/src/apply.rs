@@ -419,16 +419,17 @@ impl Changing<'_> {
         let (time, now) = (self.time(), self.now());
         let Some(app) = self.state.apps.get(&instance.app) else { return };
         let mut app = App::clone(app);
-        app.last_failure = Some(Arc::new(Failure {
+        let failure = Arc::new(Failure {
             instance: instance.id,
             node: instance.node.clone(),
             kind,
             exit_code,
-            message: message.clone(),
+            message,
             at: time,
             version: instance.version,
             evidence: None,
-        }));
+        });
+        app.last_failure = Some(Arc::clone(&failure));
         if app.is_current(instance) {
             let (level, policy, launched) = (self.state.level(), &app.current.spec.policy, instance.launched);
             // Else an app of fifty instances whose engine ended would wait for minutes when the next one fails.
@@ -442,7 +443,7 @@ impl Changing<'_> {
             app.standing.failed(Fallen::of(instance, app.asks(instance).0, kind, now), (time, now));
         }
         self.put_app(app);
-        self.fail_observers_of(instance, &message);
+        self.fail_observers_of(instance, &failure.message);
     }
 
     /// Takes an instance whose container is gone out of the books.

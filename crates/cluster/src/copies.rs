@@ -10,7 +10,7 @@ use crate::catalog::{LABEL, NAME_OVERRIDE, dns_label};
 use crate::environments::moved;
 use crate::model::{
     AppId, AppSpec, CheckPort, DATA_LABEL, HealthKind, Network, PathId, Pod, RELEASE_COMMAND_LABEL, RELEASE_EXEC_LABEL,
-    RunSpec, SnapshotName, UpgradeStrategy, Volume, VolumeMode, WantedHostPort,
+    ReleaseCommand, RunSpec, SnapshotName, UpgradeStrategy, Volume, VolumeMode, WantedHostPort,
 };
 use crate::state::State;
 use databases::{Database, Shared};
@@ -202,7 +202,7 @@ impl Copying<'_> {
     fn copy_release_command(&self, original: &AppSpec, wish: &CopyWish, copy: &mut AppSpec) -> Option<String> {
         copy.policy.labels.retain(|name, _| name != RELEASE_COMMAND_LABEL && name != RELEASE_EXEC_LABEL);
         let command = self.state.release_command(original).filter(|_| self.release != ReleaseMode::Skip);
-        let label = command.as_ref().and_then(|it| it.to_label());
+        let label = command.as_ref().and_then(ReleaseCommand::to_label);
         copy.policy.labels.extend(label.map(|(name, value)| (name.to_owned(), value)));
         // A release job can also be copied by its own name.
         let owner = self.state.release_owner(&original.id).map(|it| &it.current.spec);

@@ -4,7 +4,10 @@
 
 use super::rng::Rng;
 use cluster::copies::{CopyWish, ReleaseMode, copies};
-use cluster::*;
+use cluster::{
+    AppId, AppSpec, Command, EnvironmentTerms, Expect, JOB_LABEL, Network, Order, PathId, RELEASE_COMMAND_LABEL,
+    SCHEDULE_LABEL, Scaling, Sealed, State, Terms, testing,
+};
 use std::collections::BTreeMap;
 use std::ops::Range;
 

@@ -53,18 +53,20 @@ impl Data {
         self.interrupted().remove(&instance);
         let shared = Arc::clone(&progress);
         let listener = Listener { progress: Box::new(move |message| shared(message)), slow: listener.slow };
-        let started = docker.start(cluster, assignment, listener, abandoned.clone()).await;
+        let started = Box::pin(docker.start(cluster, assignment, listener, abandoned.clone())).await;
         let Some(pending) = pending else { return started };
         if !matches!(started, Done::Now(Container::Running { .. })) {
             // The container may have started even if Docker did not confirm it.
             self.interrupted().insert(instance);
             return started;
         }
-        let reason = match abandoned.run_until_cancelled(self.load_dump(docker, instance, &pending, &*progress)).await {
-            Some(Ok(())) => return started,
-            Some(Err(reason)) => reason,
-            None => "the restore was cancelled".to_owned(),
-        };
+        let reason =
+            match abandoned.run_until_cancelled(Box::pin(self.load_dump(docker, instance, &pending, &*progress))).await
+            {
+                Some(Ok(())) => return started,
+                Some(Err(reason)) => reason,
+                None => "the restore was cancelled".to_owned(),
+            };
         match docker.kill(instance).await {
             Ok(()) => docker.give_up(instance, failed(&pending.snapshot.id(), &reason)).await,
             Err(error) => {
@@ -85,7 +87,7 @@ impl Data {
                 }
                 Err(error @ docker::Error::Away(_)) => return Err(error),
                 Err(error) => {
-                    tracing::warn!(%instance, %error, "cannot stop an instance whose restore was interrupted")
+                    tracing::warn!(%instance, %error, "cannot stop an instance whose restore was interrupted");
                 }
             }
         }
@@ -211,7 +213,7 @@ impl Data {
             exit
         };
         let all = async { tokio::join!(feed, listen, run) };
-        let (fed, tail, exit) = with_progress(all, &dump.snapshot, &bytes_read, progress).await;
+        let (fed, tail, exit) = Box::pin(with_progress(all, &dump.snapshot, &bytes_read, progress)).await;
         fed.map_err(|it| it.to_string())?.map_err(|it| it.to_string())?;
         command::check_exit("restore", exit, &tail)?;
         let reservation = dump.reservation;

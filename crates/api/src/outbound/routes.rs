@@ -103,7 +103,8 @@ mod tests {
 
     #[test]
     fn selects_the_variable_by_scheme_and_case() {
-        let cases: [(&[(&str, &str)], &str, &str); 7] = [
+        type Variables<'a> = &'a [(&'a str, &'a str)];
+        let cases: [(Variables<'_>, &str, &str); 7] = [
             (&[], "https://a.example", "direct"),
             (&[("HTTP_PROXY", "p:1")], "https://a.example", "direct"),
             (&[("HTTPS_PROXY", "p:1")], "http://a.example", "direct"),

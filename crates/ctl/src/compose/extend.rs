@@ -65,7 +65,9 @@ impl Resolver<'_> {
     fn remove_resets(&self, node: &mut Node) {
         if let Data::Map(fields) = &mut node.data {
             fields.retain(|it| !self.annotations.resets.contains(&it.at));
-            fields.iter_mut().for_each(|it| self.remove_resets(&mut it.node));
+            for field in fields {
+                self.remove_resets(&mut field.node);
+            }
         }
     }
 

@@ -41,8 +41,8 @@ impl Down {
 async fn check_no_namesake(session: &Session<'_>, path: &str) -> Result<()> {
     let name = path.rsplit('/').next().unwrap_or_default();
     let (list, _) = session.ask::<EnvironmentList>(Request::get("/v3/environments")).await?;
-    let running = list.environments.iter().filter(|it| !it.ending);
-    let Some(group) = running.filter_map(|it| it.path.strip_suffix(&format!("/{name}"))).next() else { return Ok(()) };
+    let mut running = list.environments.iter().filter(|it| !it.ending);
+    let Some(group) = running.find_map(|it| it.path.strip_suffix(&format!("/{name}"))) else { return Ok(()) };
     let problem = format!("there is no preview {path}, but {group}/{name} is running; nothing was removed");
     Err(Error::new(Kind::NotFound, problem)
         .hint(format!("to remove that one, run `ekiden preview down {name} --in {group}`")))
