@@ -205,6 +205,7 @@ fn limits_are_in_dockers_units() {
             ("/Env", env("12.0", "3072.0")),
             ("/HostConfig/CpuShares", json!(12_288)),
             ("/HostConfig/Memory", json!(3u64 << 30)),
+            ("/HostConfig/PidsLimit", json!(98_304)),
         ],
     );
 }
