@@ -45,7 +45,7 @@ pub const MAP_BYTES_MAX: usize = 256 * 1024;
 pub const TEXT_BYTES_MAX: usize = 4096;
 /// Texts, by their field's name, that may have [`LONG_TEXT_BYTES_MAX`]: commands and their words, values of
 /// parameters.
-pub const LONG_TEXTS: &[&str] = &["args", "argv", "cmd", "shell", "value"];
+pub const LONG_TEXTS: &[&str] = &["args", "argv", "cmd", "file", "notes", "shell", "value"];
 /// Linux passes no longer text to a process (`MAX_ARG_STRLEN`); names and values of maps together have as much.
 pub const LONG_TEXT_BYTES_MAX: usize = 128 * 1024;
 

@@ -71,6 +71,14 @@ mod tests {
     use serde_json::json;
 
     #[test]
+    fn accepts_the_app_file_and_notes_of_a_real_project() {
+        let text = "x".repeat(20_000);
+        let body = json!({ "content": { "notes": text, "file": text } });
+        let read = release("1", body.as_object().unwrap()).unwrap();
+        assert_eq!(unpacked(&read.content).unwrap().file, text);
+    }
+
+    #[test]
     fn a_release_is_read_and_told_as_it_was() {
         let content = json!({ "notes": "# 1.4.0", "file": "project: pay", "images": { "api": "api:1@sha256:a" } });
         let body = json!({ "content": content, "committedAt": "2026-12-24T12:00:00Z", "git": { "sha": "abc" } });
