@@ -306,3 +306,13 @@ Stop all instances of all apps in /demo? [y/N] error: nothing was done
 ",
     );
 }
+
+#[tokio::test]
+async fn update_without_effect_says_so() {
+    let mut empty = deployment("succeeded", 0, 0, &[]);
+    empty["changes"] = json!([]);
+    let fake = Fake::new().on("PUT /v2/groups/pay?strict=true", 200, accepted(V1));
+    let fake = fake.on(&format!("GET /v3/deployments/{ID}"), 200, empty);
+    let said = fake.run_as(&User { stdin: "{}".to_owned(), ..User::default() }, "group update /pay").await;
+    assert!(said.contains("nothing changes") && said.ends_with("-- exit 0\n"), "{said}");
+}

@@ -80,9 +80,19 @@ impl Update {
             }
         }
         let (result, _) = session.ask::<DeploymentResult>(request).await.map_err(blame)?;
+        if changed_nothing(session, &result).await {
+            session.note("The group already has this definition; nothing changes.");
+        }
         let accepted = Accepted::new(text::app_id(&self.id), result, "updated");
         change::finish(session, vec![accepted], &self.wait).await
     }
+}
+
+/// Whether a deployment has no changes and made no new version. The update has been accepted, so a failed query is no error.
+async fn changed_nothing(session: &Session<'_>, result: &DeploymentResult) -> bool {
+    let request = Request::get(format!("/v3/deployments/{}", result.deployment_id));
+    let deployment = session.ask::<api::v3::Deployment>(request).await;
+    deployment.is_ok_and(|(it, _)| it.changes.is_empty() && it.version != result.version)
 }
 
 /// Whether a change says what there is in the group, or was: what it does not name is removed.
