@@ -24,7 +24,7 @@ fn a_restore_interrupted_by_an_agent_crash_keeps_the_old_data() {
     project.run("data import /db /db --yes --detach");
     eventually("the restore command has started", seconds(60), || {
         let mut volumes = fs::read_dir(project.dev.scratch.path("data/agent/volumes")).expect("volumes").flatten();
-        volumes.any(|it| it.path().join("%2fdata/partial").exists()).then_some(()).ok_or("no partial data")
+        volumes.any(|it| it.path().join("data/partial").exists()).then_some(()).ok_or("no partial data")
     });
 
     project.dev.kill_hard();
