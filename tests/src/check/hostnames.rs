@@ -1,4 +1,4 @@
-//! Hostnames: Docker's DNS never answers a name with instances of two apps, such as a database and its copy in a preview.
+//! Hostnames: Docker's DNS never resolves a name to instances of two apps, such as a database and its copy in a preview.
 
 use super::{Check, Fact};
 use cluster::{Event, Instance, Network, State};

@@ -395,7 +395,7 @@ export interface Task {
   healthCheckResults?: Health[];
   /** Where its ports are reached. */
   host: string;
-  /** `<path _ joined>.<uuid>`; the UUID is the instance's id and the container's name. */
+  /** `<path _ joined>.<uuid>`; the UUID is the instance's id. */
   id: string;
   /** Its own addresses. */
   ipAddresses: IpAddress[];

@@ -5,7 +5,7 @@ use crate::capture::{Capture, Captures, Read};
 use cluster::Stream;
 use cluster::agent::{LogFrom, LogLines, LogPlace, LogQuery, LogSkipped, LogSource, LoggedLine};
 
-/// The `inode` of a position in a capture, which tells it from a position in a log file.
+/// The `inode` of a position in a capture, which distinguishes it from a position in a log file.
 const CAPTURE: u64 = u64::MAX;
 
 /// Whether the query gets this container's output from a capture, so that its log file must be left out.

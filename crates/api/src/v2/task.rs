@@ -15,7 +15,7 @@ pub struct Task {
     pub health_check_results: Option<Vec<Health>>,
     /// Where its ports are reached.
     pub host: String,
-    /// `<path _ joined>.<uuid>`; the UUID is the instance's id and the container's name.
+    /// `<path _ joined>.<uuid>`; the UUID is the instance's id.
     pub id: String,
     /// Its own addresses.
     #[serde(default)]

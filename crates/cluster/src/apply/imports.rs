@@ -1,4 +1,4 @@
-//! Imports: new volumes are loaded beside the old ones, and replace them only when the app is healthy on all of them.
+//! Imports: new volumes are loaded while the old ones are kept, and replace them once the app is healthy on all of them.
 
 use super::Changing;
 use crate::command::Rejected;

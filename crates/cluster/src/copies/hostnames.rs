@@ -1,6 +1,6 @@
 //! Keeps a preview and its base apart on the Docker network that they share.
 //!
-//! Docker's DNS answers a hostname with every container that has it. A copy therefore gets a hostname of its own, so that the
+//! Docker's DNS resolves a hostname to every container that has it. A copy therefore gets a hostname of its own, so that the
 //! base never finds it. Aliases, which apply only inside the preview's containers, map the original names to the copies. Docker
 //! does not fall back to the original name while a copy is down.
 

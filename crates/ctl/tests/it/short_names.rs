@@ -1,4 +1,4 @@
-//! Short app names beside an app file, and the names before log lines.
+//! Short app names in a directory with an app file, and the prefixes of log lines.
 
 use crate::fake::wire::*;
 use crate::fake::{Fake, User, check};

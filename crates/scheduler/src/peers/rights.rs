@@ -73,7 +73,7 @@ pub(super) fn http(shown: Option<&Subject>) -> Result<u64, Refusal> {
     }
 }
 
-/// Whether somebody may ask for a certificate on these grounds. The certifier checks join tokens, and
+/// Whether a client may request a certificate on these grounds. The certifier checks join tokens, and
 /// whether enrollment without one is allowed.
 pub(super) fn certify(shown: Option<&Subject>, application: &Application) -> Result<(), Refusal> {
     match application.claim {
