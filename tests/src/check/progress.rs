@@ -182,7 +182,9 @@ fn is_any_sick(engines: &[(NodeId, Engine)]) -> bool {
 }
 
 fn takes(state: &State, engines: &[(NodeId, Engine)], node: &Node, app: &App) -> bool {
-    let spec = &app.current.spec;
+    // An app that waits for its turn in a deployment still launches its previous version.
+    let version = aim(app).unwrap_or(&app.current);
+    let spec = &version.spec;
     let there: Vec<_> = state.instances().filter(|it| it.node == *node.id()).collect();
     let containers = engines.iter().filter(|it| it.0 == *node.id()).flat_map(|it| it.1.containers.values());
     let orphans: Vec<_> =
@@ -230,7 +232,7 @@ fn takes(state: &State, engines: &[(NodeId, Engine)], node: &Node, app: &App) ->
         let same = state.instances().filter(|other| {
             other.app == app.id
                 && other.goal == Goal::Run
-                && other.run == app.current.run
+                && other.run == version.run
                 && !matches!(other.condition, Condition::Ended(_))
                 && (spec.policy.unreachable == Unreachable::Disabled || !is_on_lost(state, other))
                 && state.node(&other.node).and_then(|it_node| it_node.field(&it.field)) == value
