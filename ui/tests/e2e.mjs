@@ -512,7 +512,8 @@ await promise("axe finds nothing on any page, in both themes, wide and narrow", 
   await api("POST", "/v2/apps", web("/seen/missing", { container: { type: "DOCKER", docker: { image: "ekiden-demo:none-such" } }, healthChecks: [] }));
   await api("POST", "/v2/apps", web("/seen/crash", { args: ["--exit-after-ms", "1"], healthChecks: [] }));
   await api("POST", "/v2/apps", job("/seen/job", "exit 1", { EKIDEN_SCHEDULE: "@yearly" }));
-  await api("POST", "/v2/apps/seen/job/restart");
+  // The server rejects the restart with 409 until the deployment that creates the job has finished.
+  await eventually("the run is accepted", async () => (await api("POST", "/v2/apps/seen/job/restart")).status === 200);
   await api("PUT", "/v3/environments/previews/seen", { base: "/seen", ttl: "1h", link: "https://git/1423", apps: { web: {} } });
   await eventually("it runs", async () => (await api("GET", "/v2/apps/seen/web")).json.app.tasksHealthy === 2);
   await eventually("the job has failed", async () => (await api("GET", "/v3/apps/seen/job")).json.status === "failed");
