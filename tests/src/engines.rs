@@ -137,7 +137,7 @@ mod tests {
     use super::*;
     use crate::sim::docker::{Container, Engine, Luck, Phase, Request, Trouble};
     use crate::sim::rng::Rng;
-    use cluster::agent::Maker;
+    use agent_core::Maker;
     use cluster::{ClusterId, InstanceId, Protocol, Resources};
 
     /// The simulated engine.

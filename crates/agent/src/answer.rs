@@ -6,9 +6,11 @@ use crate::driver::Event;
 use crate::exec;
 use crate::logs::{self, Shelf};
 use crate::stats::Meter;
-use api::link::{Error, Greeting, Link};
-use cluster::agent::{DataAnswer, DataQuery, ImageAnswer, ImageQuery, OrphanAnswer, Question, StatsAnswer, StatsQuery};
 use identity::{Identity, Stream};
+use link::{Error, Greeting, Link};
+use model::protocol::{
+    DataAnswer, DataQuery, ImageAnswer, ImageQuery, OrphanAnswer, Question, StatsAnswer, StatsQuery,
+};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, oneshot};

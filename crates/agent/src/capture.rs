@@ -4,7 +4,7 @@
 //! file, so it disappears with the agent process. It holds frames: one byte for the stream, the payload length as two
 //! bytes, and the payload.
 
-use cluster::{AppId, InstanceId, Stream, Version};
+use model::{AppId, InstanceId, Stream, Version};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
@@ -180,7 +180,7 @@ fn decode(mut block: &[u8], mut offset: u64) -> Vec<(Stream, Vec<u8>, u64)> {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use cluster::{ClusterId, Timestamp};
+    use model::{ClusterId, Timestamp};
 
     /// An empty capture of instance `n` of `/job`, launched for version 1000.
     pub(crate) fn capture(n: u64) -> Capture {

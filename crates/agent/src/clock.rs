@@ -1,6 +1,6 @@
 //! The one place where the agent reads the time.
 
-use cluster::Timestamp;
+use model::Timestamp;
 use std::time::{Duration, Instant, SystemTime};
 
 /// Wall-clock time at the start, moved on by the monotonic clock: it never goes back, and a jump of the machine's

@@ -5,8 +5,8 @@ mod image_gc;
 mod resources;
 
 use crate::fetch::{self, FetchConfig, Reach};
-use cluster::{BY_GRANT, Grants, NodeId, PortRange, Resources};
 use consul_agent::{ClientCertificate, Config as ConsulConfig};
+use model::{BY_GRANT, Grants, NodeId, PortRange, Resources};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs, UdpSocket};

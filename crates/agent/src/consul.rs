@@ -1,13 +1,13 @@
 //! The node's own Consul agent: what is registered there is made what runs and serves. `docs/consul.md` has the
-//! rules for operators; [`cluster::catalog`] decides, this carries out.
+//! rules for operators; [`model::catalog`] decides, this carries out.
 //!
 //! Consul is never waited for: a wish that cannot be carried out is tried again, with growing pauses, and everything
 //! else goes on. At rest Consul is read now and then and never written.
 
 use crate::metrics::Metrics;
-use api::causes::with_causes;
-use cluster::agent::Input;
-use cluster::catalog::{Difference, META_AGAIN, Owner, Service, Wish, Writer, diff, other_writers};
+use agent_core::Input;
+use link::causes::with_causes;
+use model::catalog::{Difference, META_AGAIN, Owner, Service, Wish, Writer, diff, other_writers};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};

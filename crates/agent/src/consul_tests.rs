@@ -1,8 +1,8 @@
 //! What an agent does to its Consul, on one made up here.
 
 use super::*;
-use cluster::catalog::Gone;
-use cluster::{ClusterId, InstanceId, NodeId};
+use model::catalog::Gone;
+use model::{ClusterId, InstanceId, NodeId};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 

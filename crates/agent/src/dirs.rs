@@ -16,8 +16,8 @@
 
 mod beginnings;
 
-use cluster::InstanceId;
-use cluster::agent::{Fate, dir_name, fate};
+use agent_core::{Fate, dir_name, fate};
+use model::InstanceId;
 use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
 use std::io::{self, Write};
@@ -244,7 +244,7 @@ fn absent_is_fine(path: &Path, result: io::Result<()>) -> Result<(), Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cluster::ClusterId;
+    use model::ClusterId;
 
     fn id(n: u32) -> InstanceId {
         InstanceId::derive(ClusterId(7), 1, n)

@@ -2,7 +2,7 @@
 
 use crate::docker::{About, Docker};
 use crate::driver::Event;
-use cluster::agent::Input;
+use agent_core::Input;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc;

@@ -11,10 +11,11 @@ use crate::metrics::Metrics;
 use crate::probe::Asker;
 use crate::state::{Error as StateError, Keeper};
 use crate::stats::{Meter, Running};
-use cluster::agent::{Agent, Container, Done, FromAgent, Input, Listed, Note, Outcome, Output, Remembered};
-use cluster::catalog::Owner;
-use cluster::{ClusterId, InstanceId, NodeId};
+use agent_core::{Agent, Container, Done, Input, Listed, Note, Outcome, Output};
 use futures::{StreamExt, TryFutureExt};
+use model::catalog::Owner;
+use model::protocol::{FromAgent, Remembered};
+use model::{ClusterId, InstanceId, NodeId};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
@@ -502,7 +503,7 @@ pub(crate) async fn watch_docker(
 }
 
 /// Asks the engine what it is until it answers; the description then says so at the next connection.
-pub(crate) async fn describe_docker(docker: Docker, description: watch::Sender<cluster::NodeDescription>) {
+pub(crate) async fn describe_docker(docker: Docker, description: watch::Sender<model::NodeDescription>) {
     loop {
         match docker.about().await {
             Ok(about) => {

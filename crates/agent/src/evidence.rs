@@ -9,8 +9,9 @@ use crate::docker::{Docker, Error as DockerError, LogFile, Remain, Remains};
 use crate::hands::Hands;
 use crate::logs::Shelf;
 use crate::state;
-use cluster::agent::{Exit, Keeping, LogSource};
-use cluster::{AppId, Evidence, HealthAnswer, InstanceId, LogLine, NodeId, Version, signal};
+use agent_core::{Exit, Keeping};
+use model::protocol::LogSource;
+use model::{AppId, Evidence, HealthAnswer, InstanceId, LogLine, NodeId, Version, signal};
 use serde::Serialize;
 use std::fs::{self, DirBuilder};
 use std::io;
@@ -242,7 +243,7 @@ fn short(remains: &Remains, health: Option<HealthAnswer>) -> Evidence {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cluster::{ClusterId, Stream, Timestamp};
+    use model::{ClusterId, Stream, Timestamp};
 
     fn archive(dir: &Path, app_bytes: u64) -> Archive {
         let config = EvidenceConfig { keep: Duration::from_hours(24), app_bytes };

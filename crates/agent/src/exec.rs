@@ -1,9 +1,9 @@
 //! Between a user and a command inside of a container: the connection on one side, the engine on the other.
 
 use crate::docker::Docker;
-use api::link::{Error, Link};
-use cluster::agent::{ExecQuery, FromExec, ToExec};
 use identity::Stream;
+use link::{Error, Link};
+use model::protocol::{ExecQuery, FromExec, ToExec};
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::{interval, timeout};

@@ -1,13 +1,14 @@
-//! Removes unused images. [`cluster::agent::images::removals`] decides which; this module gathers its inputs and acts.
+//! Removes unused images. [`agent_core::images::removals`] decides which; this module gathers its inputs and acts.
 
 use crate::config::ImageGcConfig;
 use crate::disk::Disks;
 use crate::docker::Docker;
 use crate::members::{self, Known};
-use api::link::{Error, Greeting, Link};
-use cluster::agent::images::{NEEDED_IMAGES_TICKET, NeededImagesRequest, NodeImage, Policy, Removal, removals};
-use cluster::{ClusterId, Timestamp};
+use agent_core::images::{NodeImage, Policy, Removal, removals};
 use identity::Identity;
+use link::{Error, Greeting, Link};
+use model::protocol::{NEEDED_IMAGES_TICKET, NeededImagesRequest};
+use model::{ClusterId, Timestamp};
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 use tokio::sync::watch;

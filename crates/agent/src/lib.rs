@@ -1,12 +1,12 @@
 //! One machine's agent: keeps its Docker engine as the cluster assigned, asks its instances whether they are
 //! healthy, tells its Consul agent which of them serve, and reports what it sees.
 //!
-//! What to do is decided in [`cluster::agent`], pure; here it is done.
+//! What to do is decided in [`agent_core`], pure; here it is done.
 //!
 //! | read | to learn |
 //! |---|---|
 //! | [`config`] | what an operator says |
-//! | `driver` | the loop: events in, [`cluster::agent::Output`]s performed |
+//! | `driver` | the loop: events in, [`agent_core::Output`]s performed |
 //! | `line` | the line to the control plane |
 //! | `answer` | what members ask beside that |
 //! | `members` | where the members are, as they say |
@@ -68,10 +68,9 @@ pub use docker::{
 pub use fetch::{FetchConfig, Reach};
 pub use state::{Error as StateError, identity_of, is_in_use};
 
+use agent_core::{Agent, Settings};
 use answer::Answerer;
 use clock::Clock;
-use cluster::NodeDescription;
-use cluster::agent::{Agent, Settings};
 use consul::Consul;
 use data::Data;
 use dirs::Dirs;
@@ -87,6 +86,7 @@ use line::Line;
 use logs::Shelf;
 use members::Known;
 use metrics::Metrics;
+use model::NodeDescription;
 use probe::Asker;
 use stats::{Meter, Running};
 use std::collections::{BTreeMap, HashMap};

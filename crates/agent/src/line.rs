@@ -5,13 +5,12 @@ use crate::answer::Answerer;
 use crate::driver::{Event, Pulse};
 use crate::members::Known;
 use crate::state::draw;
-use api::link::{Greeting, Link, Receiver, Sender};
-use cluster::agent::{
-    Call, DETOUR_MS, Dialer, Ended as How, FromAgent, GOOD_FOR_MS, Input, PROTOCOL, Pace, Parts, ToAgent, hand_over,
-};
-use cluster::{ClusterId, NodeDescription};
+use agent_core::{Call, DETOUR_MS, Dialer, Ended as How, GOOD_FOR_MS, Input, Parts};
 use futures::future::OptionFuture;
 use identity::{Identity, Stream};
+use link::{Greeting, Link, Receiver, Sender};
+use model::protocol::{FromAgent, PROTOCOL, Pace, ToAgent, hand_over};
+use model::{ClusterId, NodeDescription};
 use std::pin::pin;
 use std::time::{Duration, SystemTime};
 use tokio::sync::{mpsc, watch};
@@ -31,7 +30,7 @@ enum Ended {
     #[error("cannot connect: {0}")]
     Connect(String),
     #[error("{}", with_cause(.0))]
-    Broken(#[from] api::link::Error),
+    Broken(#[from] link::Error),
     #[error("the member was silent for too long")]
     Silent,
     #[error("the agent gave it up")]
@@ -42,7 +41,7 @@ enum Ended {
     Refused(String),
 }
 
-fn with_cause(error: &api::link::Error) -> String {
+fn with_cause(error: &link::Error) -> String {
     match std::error::Error::source(error) {
         Some(cause) => format!("{error}: {cause}"),
         None => error.to_string(),
@@ -238,8 +237,8 @@ impl Line {
     }
 
     /// Why a connection broke: a member that does not take the certificate says so before anything else.
-    fn broken(&self, error: api::link::Error) -> Ended {
-        let why = if let api::link::Error::Io(it) = &error { self.identity.why(it) } else { None };
+    fn broken(&self, error: link::Error) -> Ended {
+        let why = if let link::Error::Io(it) = &error { self.identity.why(it) } else { None };
         why.map_or(Ended::Broken(error), Ended::Connect)
     }
 

@@ -1,6 +1,6 @@
 //! What an agent counts and measures; never labelled by instance.
 
-use cluster::agent::{Counts, Outcome};
+use agent_core::{Counts, Outcome};
 use prometheus::{
     HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry, exponential_buckets,
 };

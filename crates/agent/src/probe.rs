@@ -5,11 +5,11 @@ mod tcp;
 
 use crate::docker::Docker;
 use crate::web::{self, Question, Tls};
-use api::causes::with_causes;
-use cluster::agent::{Answer as Failed, Get, Outcome, Probe};
-use cluster::{InstanceId, ReadinessResponse};
+use agent_core::{Answer as Failed, Get, Outcome, Probe};
 use hyper::header::CONTENT_TYPE;
 use hyper::{HeaderMap, StatusCode};
+use link::causes::with_causes;
+use model::{InstanceId, ReadinessResponse};
 use std::time::Duration;
 use tcp::TcpCheck;
 use tokio::net::{TcpStream, lookup_host};

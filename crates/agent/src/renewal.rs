@@ -2,9 +2,9 @@
 
 use crate::members::{self, Known};
 use crate::metrics::Metrics;
-use api::link::{Error, Greeting, Link};
 use identity::registry::{Answer, Application};
 use identity::{Identity, Request, Role};
+use link::{Error, Greeting, Link};
 use std::time::{Duration, SystemTime};
 use tokio::sync::watch;
 use tokio::time::{interval, timeout};

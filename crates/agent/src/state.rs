@@ -4,7 +4,7 @@
 //! file that cannot be read is set aside and the agent begins without (INV-R8).
 
 use crate::dirs::{make_private, private};
-use cluster::agent::Saved;
+use agent_core::Saved;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File, TryLockError};
 use std::io::{Read, Write};
@@ -178,7 +178,7 @@ fn random() -> std::io::Result<u64> {
 mod tests {
     use super::*;
     use crate::patience::until;
-    use cluster::ClusterId;
+    use model::ClusterId;
 
     fn saved() -> Saved {
         Saved { cluster: Some(ClusterId(7)), generation: 9, ..Saved::default() }

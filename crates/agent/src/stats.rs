@@ -17,10 +17,11 @@ mod series;
 mod tests;
 
 use crate::docker::Docker;
-use cluster::agent::{InstanceUse, MEASURED_EVERY_MS, Runs, StatsQuery};
-use cluster::{AppId, EndKind, InstanceId, NodeId};
+use agent_core::Runs;
 use groups::{Container, Hierarchies};
 use ledger::Ledger;
+use model::protocol::{InstanceUse, MEASURED_EVERY_MS, StatsQuery};
+use model::{AppId, EndKind, InstanceId, NodeId};
 use prometheus::Registry;
 use series::Series;
 use std::collections::BTreeMap;

@@ -4,14 +4,15 @@
 //! applied, by `cluster`; what is answered comes through [`Scoped`], which has no more than may be seen.
 
 use crate::context::{Api, NOTICES_WAITING_MAX};
-use crate::control::{ControlPlane, Freshness};
 use crate::error::Error;
 use crate::printed::Definitions;
 use crate::routes::Endpoint;
 use crate::scoped::Scoped;
 use crate::told::Told;
-use crate::user::{Visitor, claimed, credentials, is_token, sum_of};
+use crate::user::{Visitor, claimed, credentials, is_token};
 use cluster::{PathId, Principal, Refusal, Rejected, Role, State, TOKENS_MAX, Token};
+use control::sum_of;
+use control::{ControlPlane, Freshness};
 use http::HeaderMap;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;

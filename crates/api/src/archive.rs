@@ -4,10 +4,10 @@
 //! member is asked for what another one has. One that was away longer than the state remembers has a gap.
 
 use crate::journal::Journal;
-use crate::v3;
 use cluster::{DeploymentId, PathId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use wire::v3;
 
 /// What was written down: the files together have a hundred thousand deployments.
 #[derive(Clone, Debug)]

@@ -4,9 +4,8 @@
 //! Whoever may write the file can write all that follows anew as well; who minds has the lines shipped as they come.
 
 use crate::journal::Journal;
-use crate::user::sum_of;
-use crate::v3::AuditEntry;
 use cluster::Sum;
+use control::sum_of;
 use std::collections::VecDeque;
 use std::iter;
 use std::path::PathBuf;
@@ -14,6 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
+use wire::v3::AuditEntry;
 
 /// So many wait for the disk. More are left out, and counted: nobody waits for a log.
 const WAITING_MAX: usize = 4096;

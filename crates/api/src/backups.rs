@@ -3,9 +3,9 @@
 //! Each member that has such a place does so, whoever leads: none has to know of the others, and who loses all machines but
 //! one has them all.
 
-use crate::{snapshot, time, v3};
 use bytes::Bytes;
 use cluster::{ClusterId, Timestamp};
+use control::snapshot;
 use object_store::{ObjectStore, ObjectStoreExt as _};
 use prometheus::{IntCounter, IntGauge};
 use std::path::{Path, PathBuf};
@@ -15,6 +15,7 @@ use std::time::Duration;
 use std::{fs, io};
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
+use wire::{time, v3};
 
 /// After one that could not be made or kept, the next attempt comes so much later.
 pub(crate) const AGAIN: Duration = Duration::from_mins(1);
@@ -308,7 +309,7 @@ fn made_at(prefix: &str, name: &str) -> Option<Timestamp> {
     let part = |text: &str, from: usize, to: usize| text.get(from..to).map(str::to_owned);
     let date = [part(date, 0, 4)?, part(date, 4, 6)?, part(date, 6, 8)?].join("-");
     let time = [part(time, 0, 2)?, part(time, 2, 4)?, part(time, 4, 6)?].join(":");
-    crate::time::parse(&format!("{date}T{time}.000Z"))
+    wire::time::parse(&format!("{date}T{time}.000Z"))
 }
 
 /// What is in a directory, whosever it is.

@@ -4,15 +4,15 @@
 //! slow or broken callback holds up nobody. What waits for it is bounded: a subscriber that falls too far behind
 //! misses what happened meanwhile. Subscriptions are kept by the leader, in memory, and end with its office.
 
-use crate::causes::with_causes;
-use crate::control::{ControlPlane, EventItem, Freshness};
-use crate::outbound::{Client, Proxies};
-use crate::tls::Trust;
 use crate::told::{Frame, Told};
 use bytes::Bytes;
+use control::{ControlPlane, EventItem, Freshness};
 use futures::StreamExt;
 use http::{HeaderValue, Method, Uri, header};
 use http_body_util::Full;
+use http_client::tls::Trust;
+use http_client::{Client, Proxies};
+use link::causes::with_causes;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

@@ -6,7 +6,6 @@ use crate::backups::{Backups, Schedule};
 use crate::bodies::Bodies;
 use crate::callbacks::{Callbacks, Source};
 use crate::connection::Limits;
-use crate::control::{ControlPlane, Freshness, SubmitError};
 use crate::error::Error;
 use crate::images::Images;
 use crate::line::Waiting;
@@ -21,14 +20,15 @@ use crate::request::Request;
 use crate::scoped::Scoped;
 use crate::told::{Frame, Position, Told};
 use crate::ui::Asset;
-use crate::v2::EventBody;
 use cluster::{Applied, Command, PathId, State};
+use control::{ControlPlane, Freshness, SubmitError};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{Semaphore, broadcast};
 use tokio_util::sync::CancellationToken;
+use wire::v2::EventBody;
 
 /// So many notices wait for a slow reader; it misses the oldest then.
 pub(crate) const NOTICES_WAITING_MAX: usize = 1024;

@@ -1,7 +1,6 @@
 //! The function behind every route.
 
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::Error;
 use crate::handlers::{about, audit};
 use crate::handlers::{
@@ -13,6 +12,7 @@ use crate::request::Request;
 use crate::routes::Endpoint;
 use crate::ui;
 use axum::response::Response;
+use control::ControlPlane;
 
 /// Does what a route is for.
 pub(crate) async fn dispatch<C: ControlPlane>(

@@ -1,13 +1,13 @@
 //! Everything that can go wrong with a request, and the one place that says how it is answered.
 
-use crate::control::SubmitError;
-use crate::from_wire::Problems;
 use crate::login;
-use crate::v2::{Details, ErrorBody, LockingDeployment};
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use cluster::{AppId, DeploymentId, NodeId, Rejected};
+use control::SubmitError;
 use http::{HeaderValue, StatusCode, header};
+use wire::from_wire::Problems;
+use wire::v2::{Details, ErrorBody, LockingDeployment};
 
 /// Why a request was not done.
 #[derive(Debug, thiserror::Error)]

@@ -1,9 +1,10 @@
 //! The first token of a cluster whose API strangers reach: whoever reads a file on the leader's disk has it.
 
 use crate::context::Api;
-use crate::control::{ControlPlane, Freshness, SubmitError};
-use crate::user::{new_token, sum_of};
+use crate::user::new_token;
 use cluster::{ClusterId, Command, PathId, Principal, Rejected, Role, TokenTerms};
+use control::sum_of;
+use control::{ControlPlane, Freshness, SubmitError};
 use std::fs::{self, OpenOptions};
 use std::io::{self, ErrorKind, Write as _};
 use std::os::unix::fs::OpenOptionsExt;

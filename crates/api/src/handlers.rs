@@ -42,9 +42,7 @@ pub(crate) mod versions;
 pub(crate) mod volumes;
 
 use crate::error::{Error, json};
-use crate::from_wire::{Problems, Warning};
 use crate::request::Request;
-use crate::{time, to_wire, v2};
 use ::cluster::{AppId, Applied, ClusterId, DeploymentId, PathId, SharedService, State, Version};
 use axum::body::Body;
 use axum::response::Response;
@@ -53,6 +51,8 @@ use futures::Stream;
 use http::{HeaderValue, StatusCode, header};
 use std::convert::Infallible;
 use std::fmt::Write;
+use wire::from_wire::{Problems, Warning};
+use wire::{time, to_wire, v2};
 
 /// Prints an answer; the form in which handlers return it.
 #[expect(clippy::unnecessary_wraps, reason = "handlers end in it")]

@@ -1,11 +1,11 @@
 //! Has the [archive](crate::archive) know how deployments end.
 
 use crate::context::Api;
-use crate::control::{ControlPlane, Freshness};
-use crate::to_wire;
 use cluster::DeploymentId;
+use control::{ControlPlane, Freshness};
 use std::collections::BTreeSet;
 use std::time::Duration;
+use wire::to_wire;
 
 /// So often is looked at what has ended.
 const LOOK: Duration = Duration::from_secs(30);

@@ -4,15 +4,15 @@
 //! what a tag stands for is looked up once, when a definition with a new one is accepted, and kept with it. The agents ask:
 //! they reach the registries, and have the credentials.
 
-use crate::control::{ControlPlane, Freshness};
-use crate::from_wire::Warning;
-use cluster::agent::ImageAnswer;
 use cluster::{AppSpec, Command, GroupUpdate, PathId, State, registry_of};
+use control::{ControlPlane, Freshness};
 use futures::{StreamExt, stream};
+use model::protocol::ImageAnswer;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
+use wire::from_wire::Warning;
 
 /// So many names are looked up at once.
 const ASKED_AT_ONCE: usize = 16;

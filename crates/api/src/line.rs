@@ -5,7 +5,6 @@
 
 use crate::error::Error;
 use crate::request::Query;
-use crate::time::parse_duration;
 use axum::response::{IntoResponse, Response};
 use cluster::line::{Holder, Line, Place};
 use cluster::{Moment, Rejected, State};
@@ -14,6 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
+use wire::time::parse_duration;
 
 /// So many wait at once; for others the answer is as if they would not.
 const WAITING_MAX: usize = 100;

@@ -5,11 +5,11 @@
 //! says nothing holds nobody up; one whose stream breaks off is asked again, behind what was told of it, and nodes that
 //! come later are asked as well.
 
-use crate::control::ControlPlane;
 use cluster::NodeId;
-use cluster::agent::{LogAnswer, LogFrom, LogLines, LogPlace, LogQuery, LogSkipped, LogSource, LoggedLine};
+use control::ControlPlane;
 use futures::StreamExt;
 use futures::stream::BoxStream;
+use model::protocol::{LogAnswer, LogFrom, LogLines, LogPlace, LogQuery, LogSkipped, LogSource, LoggedLine};
 use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
 use std::sync::Arc;

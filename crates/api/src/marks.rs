@@ -3,20 +3,20 @@
 //! The leader posts an annotation for each deployment that has ended, over the time that it took, with the tags that the
 //! dashboards of `deploy/grafana` look for.
 
-use crate::causes::with_causes;
 use crate::context::{Api, Grafana};
-use crate::control::{ControlPlane, EventItem, Freshness};
-use crate::outbound::{Client, Proxies};
-use crate::tls::Trust;
-use crate::{to_wire, v3};
 use bytes::Bytes;
 use cluster::{Deployment, Event};
+use control::{ControlPlane, EventItem, Freshness};
 use futures::StreamExt;
 use http::{HeaderValue, Method, Uri, header};
 use http_body_util::Full;
+use http_client::tls::Trust;
+use http_client::{Client, Proxies};
+use link::causes::with_causes;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
+use wire::{to_wire, v3};
 
 /// Grafana takes a mark in this time, or does without it.
 const TAKEN_WITHIN: Duration = Duration::from_secs(5);

@@ -1,9 +1,8 @@
 //! What monitoring reads: histograms of the API, gauges of the cluster.
 
 use crate::backups::{Backups, Schedule};
-use crate::control::Held;
-use crate::v2;
 use cluster::{Condition, Goal, Health, Moment, NodeCondition, State, Timestamp, status};
+use control::Held;
 use http::{Method, StatusCode};
 use prometheus::core::Collector;
 use prometheus::proto::{LabelPair, MetricFamily, MetricType};
@@ -12,6 +11,7 @@ use prometheus::{
 };
 use std::collections::BTreeMap;
 use std::time::Duration;
+use wire::v2;
 
 /// Bounds of the latency histogram, seconds: from an answer out of memory to a change through a slow disk.
 const LATENCY_BOUNDS: &[f64] = &[0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];

@@ -6,23 +6,22 @@
 
 mod describe;
 mod operation;
-mod schemas;
 
-pub(crate) use schemas::{app_schema, group_schema};
+pub(crate) use wire::schemas::{app_schema, group_schema};
 
 use crate::access::{self, Access};
 use crate::problem::PROBLEM;
 use crate::routes::{Endpoint, ROUTES, Route, is_own};
-use crate::user;
-use crate::v2::ErrorBody;
-use crate::v3::Problem;
 use describe::describe;
 use operation::{Answer, Operation};
-use schemas::{Schema, Schemas};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::sync::LazyLock;
+use wire::schemas::{Schema, Schemas};
+use wire::user;
+use wire::v2::ErrorBody;
+use wire::v3::Problem;
 
 /// What a name in a path stands for, and an example.
 fn path_parameter(name: &str) -> (&'static str, &'static str) {

@@ -1,11 +1,11 @@
 //! Lists of apps and instances, printed fast: definitions seldom change, so their JSON is kept from one list to the next.
 
 use crate::stream;
-use crate::to_wire::{self, Embed, Piece};
 use axum::response::Response;
 use cluster::{App, AppId, AppVersion, Moment, State};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
+use wire::to_wire::{self, Embed, Piece};
 
 /// The JSON of wanted versions. A clone is a handle to the same ones.
 #[derive(Clone, Debug, Default)]

@@ -2,16 +2,16 @@
 //!
 //! Each error has its code by one `match` without a rest, so that a new one cannot come without a page.
 
-use crate::codes::Code;
-use crate::control::SubmitError;
 use crate::error::{Error, Missing, json};
 use crate::login;
-use crate::to_wire;
-use crate::v2::{Details, ErrorBody};
-use crate::v3::{Lock, Problem, Violation};
 use axum::response::{IntoResponse, Response};
 use cluster::Rejected;
+use control::SubmitError;
 use http::{HeaderValue, header};
+use wire::codes::Code;
+use wire::to_wire;
+use wire::v2::{Details, ErrorBody};
+use wire::v3::{Lock, Problem, Violation};
 
 /// The type of such an answer.
 pub(crate) const PROBLEM: &str = "application/problem+json";

@@ -1,16 +1,15 @@
 //! What a member that does not lead does with requests: it passes them on to the one that does.
 
-use crate::control::{Channel, ControlPlane};
 use crate::error::Error;
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
+use control::{Channel, ControlPlane};
 use futures::future::BoxFuture;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header};
 use http_body_util::{BodyExt, Limited};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::{Connected, Connection};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use std::io;
 use std::task::{Context, Poll};
@@ -74,12 +73,6 @@ impl<C: ControlPlane> Service<Uri> for Way<C> {
             let reached = tokio::time::timeout(CONNECT_TIMEOUT, control.reach(member)).await;
             reached.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map(TokioIo::new)
         })
-    }
-}
-
-impl Connection for Box<dyn Channel> {
-    fn connected(&self) -> Connected {
-        Connected::new()
     }
 }
 

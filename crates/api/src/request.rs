@@ -2,9 +2,7 @@
 
 use crate::connection::watch::Watch;
 use crate::error::{Error, Missing};
-use crate::from_wire::{Problems, Warning};
 use crate::images::Unpinned;
-use crate::json;
 use crate::origin;
 use crate::routes::Params;
 use crate::user::Visitor;
@@ -18,6 +16,8 @@ use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::net::IpAddr;
 use std::time::Instant;
+use wire::from_wire::{Problems, Warning};
+use wire::json;
 
 const JSON_IS_TAKEN: &str = "send JSON, with Content-Type: application/json";
 

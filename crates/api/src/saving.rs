@@ -1,12 +1,12 @@
 //! Makes snapshots: for who asks for one, and for the directory in which this member keeps them.
 
 use crate::backups::{AGAIN, Backup, is_past};
-use crate::causes::with_causes;
 use crate::context::Api;
-use crate::control::{ControlPlane, Freshness};
 use crate::error::Error;
-use crate::snapshot;
 use cluster::ClusterId;
+use control::snapshot;
+use control::{ControlPlane, Freshness};
+use link::causes::with_causes;
 use std::sync::Arc;
 use std::time::Duration;
 

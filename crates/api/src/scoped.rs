@@ -3,16 +3,16 @@
 //! It stands between every handler and the control plane, so that none can show more than there is for whoever asks: a
 //! route that is added tomorrow is as tight as those of today.
 
-use crate::control::{
+use cluster::{AppSpec, Applied, Clear, Command, Moment, NodeId, PathId, Principal, Sealed, State, Timestamp};
+use control::{
     Channel, ControlPlane, Conversation, EventItem, Freshness, Happened, Held, Leadership, MemberState, SubmitError,
 };
-use cluster::agent::{
+use futures::StreamExt;
+use futures::stream::{self, BoxStream};
+use model::protocol::{
     DataAnswer, DataQuery, ExecQuery, ImageAnswer, LogAnswer, LogFrom, LogQuery, LoggedLine, OrphanAnswer, StatsAnswer,
     StatsQuery,
 };
-use cluster::{AppSpec, Applied, Clear, Command, Moment, NodeId, PathId, Principal, Sealed, State, Timestamp};
-use futures::StreamExt;
-use futures::stream::{self, BoxStream};
 use std::collections::BTreeSet;
 use std::future::ready;
 use std::io;

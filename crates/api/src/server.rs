@@ -6,21 +6,21 @@ mod plain;
 use crate::connection::watch::{Answer, Watch, Watched};
 use crate::connection::{Peer, Speaks};
 use crate::context::Api;
-use crate::control::{Channel, ControlPlane};
 use crate::metrics::HttpMetrics;
 use crate::scoped::Scoped;
-use crate::tls::Certificate;
 use axum::Router;
 use axum::body::Body;
 use axum::response::Response;
+use control::FromMember;
+use control::{Channel, ControlPlane};
 use crowd::Crowd;
 use http::Request;
+use http_client::tls::Certificate;
 use hyper::body::Incoming;
 use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use std::convert::Infallible;
-use std::fmt;
 use std::future::{Future, poll_fn};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -68,24 +68,6 @@ pub struct Port {
     pub certificate: Option<Certificate>,
     /// Other members, with requests of their own clients.
     pub members: mpsc::Receiver<FromMember>,
-}
-
-/// A connection of another member.
-pub struct FromMember {
-    /// Which one, by its certificate.
-    pub member: u64,
-    /// Where it is.
-    pub address: SocketAddr,
-    /// By which it speaks HTTP.
-    pub stream: Box<dyn Channel>,
-    /// Cancelled when it shall end as soon as the request under way is answered.
-    pub ends: CancellationToken,
-}
-
-impl fmt::Debug for FromMember {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("FromMember").field("member", &self.member).finish_non_exhaustive()
-    }
 }
 
 /// Who has connected.

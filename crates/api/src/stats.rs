@@ -3,10 +3,10 @@
 //! Each node's agent has the last hour of its own instances; who is asked, what all of them used together, and what is
 //! missing of it is said here.
 
-use crate::control::ControlPlane;
 use cluster::NodeId;
-use cluster::agent::{InstanceUse, MEASURED_EVERY_MS, StatsAnswer, StatsQuery, Usage};
+use control::ControlPlane;
 use futures::{StreamExt, stream};
+use model::protocol::{InstanceUse, MEASURED_EVERY_MS, StatsAnswer, StatsQuery, Usage};
 use std::time::Duration;
 use tokio::time::timeout;
 

@@ -1,23 +1,19 @@
 //! A control plane in memory: one log, one state, no network and no disk. For tests.
 
-mod definitions;
-
-pub use definitions::{any_app, definitions, samples};
-
-use crate::control::{
-    Channel, ControlPlane, Conversation, EventItem, Freshness, Happened, Held, Leadership, MemberState, SubmitError,
-};
-use crate::server::FromMember;
-use cluster::agent::{
-    DataAnswer, DataQuery, DataState, ExecQuery, FromExec, ImageAnswer, LogAnswer, LogQuery, Observation, OrphanAnswer,
-    Remembered, Seen, StatsAnswer, StatsQuery, TakeData, ToExec,
-};
 use cluster::{
     Agenda, AppSpec, Applied, CheckResult, Clear, ClusterId, Command, Condition, DataSnapshot, Entry, Goal, Health,
     Instance, Moment, NodeDescription, NodeId, PathId, PortRange, Principal, Rejected, Resources, Sealed, Settings,
     State, Timestamp, plan,
 };
+use control::FromMember;
+use control::{
+    Channel, ControlPlane, Conversation, EventItem, Freshness, Happened, Held, Leadership, MemberState, SubmitError,
+};
 use futures::stream::{self, BoxStream, StreamExt};
+use model::protocol::{
+    DataAnswer, DataQuery, DataState, ExecQuery, FromExec, ImageAnswer, LogAnswer, LogQuery, Observation, OrphanAnswer,
+    Remembered, Seen, StatsAnswer, StatsQuery, TakeData, ToExec,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;

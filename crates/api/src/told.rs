@@ -3,17 +3,17 @@
 //! Some words of an event are the state's: the address of a node, what an app's checks were before. Whoever comes to
 //! an entry first has it printed from the state as it is then, and the others are told the same.
 
-use crate::control::Happened;
 use crate::error::Error;
-use crate::v2::{Event, EventBody};
-use crate::{time, to_wire};
 use bytes::Bytes;
 use cluster::{State, Timestamp};
+use control::Happened;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::io::Write;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
+use wire::v2::{Event, EventBody};
+use wire::{time, to_wire};
 
 /// So much of what was printed last is kept for readers that are a little behind, bytes.
 const KEPT_BYTES_MAX: usize = 16 << 20;

@@ -8,25 +8,15 @@
 use crate::error::Error;
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use cluster::{PathId, Principal, Sum, Token};
+use cluster::{PathId, Principal, Token};
 use http::{HeaderMap, HeaderName, header};
 use percent_encoding::percent_decode;
-use sha2::{Digest, Sha256};
+use sha2::Digest;
 use std::borrow::Cow;
 use std::fs::File;
 use std::io::{self, Read};
 use std::sync::Arc;
-
-/// The header that says it.
-pub const HEADER: HeaderName = HeaderName::from_static("ekiden-user");
-
-/// A name has no more characters.
-pub const CHARS_MAX: usize = Principal::NAME_CHARS_MAX;
-
-/// Whether a user may have this name: characters that can be seen, and single spaces between them.
-pub fn is_name(text: &str) -> bool {
-    Principal::is_name(text)
-}
+use wire::user::{CHARS_MAX, HEADER, is_name};
 
 /// The name in a request's headers; empty where there is none. It stands there in UTF-8, or with `%` before the bytes
 /// that a client cannot write in a header.
@@ -88,13 +78,6 @@ pub(crate) fn is_token(text: &str) -> bool {
         .is_some_and(|it| it.len() == 43 && it.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_".contains(&it)))
 }
 
-/// What the cluster keeps of a token in its place.
-pub fn sum_of(bytes: impl AsRef<[u8]>) -> Sum {
-    let sum = Sha256::digest(bytes);
-    let half = |at: usize| sum[at..at + 8].iter().fold(0, |number, it| number << 8 | u64::from(*it));
-    Sum(half(0), half(8))
-}
-
 /// The token that a request has with it, in whichever form.
 pub(crate) fn credentials(headers: &HeaderMap) -> Option<String> {
     let text = |name: HeaderName| headers.get(name).and_then(|it| it.to_str().ok());
@@ -128,6 +111,8 @@ pub(crate) struct Known(pub(crate) String);
 #[cfg(test)]
 mod tests {
     use super::*;
+    use cluster::Sum;
+    use control::sum_of;
     use http::{HeaderValue, StatusCode};
 
     #[test]

@@ -8,21 +8,14 @@ use crate::command::{Command, Principal, Refusal, Rejected};
 use crate::event::Event;
 use crate::external::External;
 use crate::level::PROJECT_PREVIEWS;
-use crate::model::{
-    App, AppId, Deployment, DeploymentId, GroupUpdate, InstanceId, PathId, Role, SNAPSHOT_COMMAND, Sum, Token,
-    VolumeChange,
-};
 use crate::services::Services;
 use crate::state::{Lookups, State};
 use imbl::OrdMap;
+use model::{
+    App, AppId, Deployment, DeploymentId, GroupUpdate, InstanceId, PathId, Role, SNAPSHOT_COMMAND, Sum, Token,
+    VolumeChange,
+};
 use std::sync::Arc;
-
-impl PathId {
-    /// Whether a path is this one, or inside of it.
-    pub fn covers(&self, path: &str) -> bool {
-        self.is_root() || self.as_str() == path || self.contains(path)
-    }
-}
 
 impl State {
     /// Every token, by name.

@@ -1,11 +1,11 @@
 //! What becomes of containers that no assignment covers when they are adopted: the real command and the real plans, played
 //! on a copy of the cluster.
 
-use crate::agent::Remembered;
 use crate::command::{Adopted, Adoption, Command, Principal, Rejected};
-use crate::model::{AppId, Moment, NodeId};
 use crate::rehearsal::Rehearsal;
 use crate::state::State;
+use model::protocol::Remembered;
+use model::{AppId, Moment, NodeId};
 use std::collections::BTreeMap;
 
 /// A rehearsal ends after so many plans.

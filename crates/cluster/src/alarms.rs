@@ -3,7 +3,7 @@
 //! Times may move later without a word: whoever's alarm rings too early says anew when it is to ring. So a sign of life,
 //! which moves a deadline of its sender, costs nothing here.
 
-use crate::model::Timestamp;
+use model::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// For each of several parties the time at which it is to be looked at.

@@ -47,13 +47,13 @@ pub use versions::KEPT_VERSIONS;
 use crate::command::{Applied, Command, Entry, Principal, Rejected};
 use crate::event::Event;
 use crate::level::{BLAMELESS, JOB_GATES, TOLD_ONCE};
-use crate::model::{
+use crate::state::State;
+use jobs::Tried;
+use model::{
     App, AppId, Cause, ClusterId, Comparison, Condition, Deployment, DeploymentId, EndKind, Failing, Failure, Fallen,
     Goal, Instance, InstanceId, Moment, Node, NodeId, Outcome, PathId, Reservation, Settings, StopReason, Sum,
     Timestamp, Version,
 };
-use crate::state::State;
-use jobs::Tried;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -216,7 +216,7 @@ impl Changing<'_> {
 
     fn reset_backoff(&mut self, app: &AppId) -> Result<(), Rejected> {
         let mut app = self.live_app(app)?;
-        app.backoff = crate::model::Backoff::default();
+        app.backoff = model::Backoff::default();
         self.event(Event::BackoffReset { app: app.id.clone() });
         self.put_app(app);
         Ok(())

@@ -4,8 +4,8 @@
 //! cost of a placement does not grow with the cluster. Nodes with equal attributes also form a class: spreading over
 //! an attribute starts with the emptiest nodes of each class.
 
-use crate::model::{Node, NodeId, Resources};
 use imbl::{OrdMap, OrdSet};
+use model::{Node, NodeId, Resources};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -8,7 +8,7 @@
 //!
 //! Judged by the leader alone, from what it hears; times are of its monotonic clock.
 
-use crate::model::Timestamp;
+use model::Timestamp;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 

@@ -1,13 +1,13 @@
 //! What can be asked of the cluster: the content of the replicated log.
 
-use crate::agent::Observation;
 use crate::event::Event;
-use crate::model::{
+pub use crate::rejected::{Barred, Guard, Misnamed, Refusal, Rejected, SharedService};
+use model::protocol::Observation;
+use model::{
     AppId, AppSpec, Asker, Closeness, ClusterId, CordonTerms, DeploymentId, EnvironmentTerms, GroupUpdate, InstanceId,
     Lock, LockId, LockTerms, Member, Moment, NodeDescription, NodeId, Once, PathId, PerfReport, Provenance, Release,
     RunPolicy, Sealed, Settings, StopReason, Stranger, Sum, Timestamp, TokenTerms, Version, VolumeChange,
 };
-pub use crate::rejected::{Barred, Guard, Misnamed, Refusal, Rejected, SharedService};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

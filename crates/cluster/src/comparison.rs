@@ -4,8 +4,8 @@
 //! would answer otherwise than the others for ever, and nobody would know. So the leader has an entry written now and then,
 //! each member says by what sum it knows its state right after that, and who is alone with his does not go on.
 
-use crate::model::{Comparison, Moment, Sum};
 use crate::state::State;
+use model::{Comparison, Moment, Sum};
 
 /// From one comparison to the next at least: each member encodes its whole state for it.
 const EVERY_MS: u64 = 60_000;

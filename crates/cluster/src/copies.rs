@@ -6,15 +6,15 @@
 mod databases;
 mod hostnames;
 
-use crate::catalog::{LABEL, NAME_OVERRIDE, dns_label};
 use crate::environments::moved;
-use crate::model::{
-    AppId, AppSpec, CheckPort, DATA_LABEL, HealthKind, Network, PathId, Pod, RELEASE_COMMAND_LABEL, RELEASE_EXEC_LABEL,
-    ReleaseCommand, RunSpec, SnapshotName, UpgradeStrategy, Volume, VolumeMode, WantedHostPort,
-};
 use crate::state::State;
 use databases::{Database, Shared};
 use hostnames::Hostnames;
+use model::catalog::{LABEL, NAME_OVERRIDE, dns_label};
+use model::{
+    AppId, AppSpec, CheckPort, DATA_LABEL, HealthKind, Network, PathId, Pod, RELEASE_COMMAND_LABEL, RELEASE_EXEC_LABEL,
+    ReleaseCommand, RunSpec, SnapshotName, UpgradeStrategy, Volume, VolumeMode, WantedHostPort,
+};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How the names of labels begin, in lower case, by which load balancers learn what to send to an app.

@@ -1,9 +1,9 @@
 //! Which environments there are, what is in them, and where their apps find others.
 
-use crate::catalog;
 use crate::command::Misnamed;
-use crate::model::{AppId, AppSpec, Environment, PathId, WantedHostPort};
 use crate::state::State;
+use model::catalog;
+use model::{AppId, AppSpec, Environment, PathId, WantedHostPort};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

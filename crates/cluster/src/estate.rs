@@ -1,8 +1,8 @@
 //! What lost nodes left in Consul, where their own agents can delete it no more.
 
-use crate::catalog::{META_AGENT, META_APP, META_CLUSTER, META_INSTANCE, agent_text};
-use crate::model::{AppId, Goal, NodeId};
 use crate::state::State;
+use model::catalog::{META_AGENT, META_APP, META_CLUSTER, META_INSTANCE, agent_text};
+use model::{AppId, Goal, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Whether an entry was left behind by an agent that can delete it no more: its node is lost or forgotten, and its instance

@@ -2,10 +2,10 @@
 
 use crate::command::{Command, Principal, Rejected};
 use crate::explain::{self, Waiting};
-use crate::model::{AppId, CordonTerms, Instance, Moment, NodeId};
 use crate::rehearsal::Rehearsal;
 use crate::remedy::{self, Remedy};
 use crate::state::State;
+use model::{AppId, CordonTerms, Instance, Moment, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A rehearsal ends after so many plans: one instance after the other takes some for each.

@@ -1,6 +1,6 @@
 //! What happened: the only way to learn of a change.
 
-use crate::model::{
+use model::{
     AppId, AppVersion, Deployment, Environment, Health, Instance, Lock, LockEnd, Member, Node, NodeId, PathId,
     PerfReport, Release, Reservation, Run, Token, Version,
 };

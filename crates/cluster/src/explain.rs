@@ -1,11 +1,11 @@
 //! Why something waits: answers for people, computed when they ask.
 
-use crate::model::{App, AppId, Deployment, Goal, Health, Instance, Moment, NodeId, Pause, Timestamp};
 use crate::place::{Reason, Rules};
 use crate::relief;
 use crate::rollout;
 use crate::state::State;
 use crate::status;
+use model::{App, AppId, Deployment, Goal, Health, Instance, Moment, NodeId, Pause, Timestamp};
 use std::collections::BTreeMap;
 
 /// An app that misses instances, and why.

@@ -1,7 +1,7 @@
 //! Who has an external volume for itself: found by the volume's name, however many apps there are.
 
-use crate::model::{App, AppId, AppSpec, Volume};
 use imbl::{OrdMap, OrdSet};
+use model::{App, AppId, AppSpec, Volume};
 
 /// The apps that have external volumes which are not shared, by the volumes' names.
 #[derive(Clone, Debug, Default)]

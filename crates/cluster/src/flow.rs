@@ -1,8 +1,8 @@
 //! How long changes take until customers have them, and where that time goes: read from the deployments and releases that
 //! are remembered.
 
-use crate::model::{AppId, Deployment, DeploymentId, Outcome, PathId, Release, Timestamp};
 use crate::state::State;
+use model::{AppId, Deployment, DeploymentId, Outcome, PathId, Release, Timestamp};
 use std::collections::BTreeMap;
 
 /// A part of the way from a commit to customers.
@@ -138,7 +138,7 @@ fn arrived(state: &State, deployment: &Deployment, at: Timestamp) -> Arrived {
         (it.at.since_ms(committed), asked.since_ms(it.at))
     });
     let paces = || deployment.changes.values().filter_map(|it| it.pace);
-    let longest = |of: fn(crate::model::Pace) -> u64| paces().map(of).max().unwrap_or(0);
+    let longest = |of: fn(model::Pace) -> u64| paces().map(of).max().unwrap_or(0);
     let (place, start, health) = (longest(|it| it.place_ms), longest(|it| it.start_ms), longest(|it| it.health_ms));
     let rest = at.since_ms(accepted).saturating_sub(place + start + health);
     let took = [build_ms, tests_ms, provenance.waited_ms, place, start, health, rest];

@@ -6,9 +6,9 @@
 
 use crate::command::{Command, Principal, Rejected};
 use crate::explain;
-use crate::model::{AppId, AppSpec, AppVersion, Change, Moment, NodeId, PathId, Version};
 use crate::rehearsal::Rehearsal;
 use crate::state::State;
+use model::{AppId, AppSpec, AppVersion, Change, Moment, NodeId, PathId, Version};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

@@ -5,10 +5,10 @@
 //! is not made.
 
 use crate::capacity::Load;
-use crate::model::{App, InstanceId, Moment, NodeId};
 use crate::place::{self, Room};
 use crate::rollout::Decision;
 use crate::state::State;
+use model::{App, InstanceId, Moment, NodeId};
 
 /// A node must be fuller than the other one will be by so much of what it has, parts per million: less is not worth a move.
 pub const MARGIN: Load = 100_000;

@@ -4,8 +4,8 @@
 //! An app depends on what its definition names, and on what each group around it names; to depend on a group is to
 //! depend on all apps in it. A path that names nothing is no dependency.
 
-use crate::model::{AppId, GroupSpec, PathId};
 use crate::state::State;
+use model::{AppId, GroupSpec, PathId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What a deployment will have made of the tree.

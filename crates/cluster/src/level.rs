@@ -6,8 +6,8 @@
 //! it. Until then every member can be taken back to the version before.
 
 use crate::command::{Command, Step};
-use crate::model::{AppSpec, GroupUpdate, Settings};
 use crate::state::State;
+use model::{AppSpec, GroupUpdate, Settings};
 
 /// The level that this program reads, with all before it.
 ///
@@ -104,18 +104,6 @@ pub(crate) const BLAMELESS: u32 = 10;
 /// The level that adds spare and retained volumes, and imports.
 pub(crate) const VOLUMES: u32 = 11;
 
-impl Settings {
-    /// These settings, with defaults for those that cannot be written at `level`.
-    #[must_use]
-    pub fn writable_at(&self, level: u32) -> Self {
-        let mut settings = self.clone();
-        if level < VOLUMES {
-            settings.volume_retention_ms = Self::default().volume_retention_ms;
-        }
-        settings
-    }
-}
-
 /// The level from which servers maintain release jobs, and block versions until the jobs that they need have succeeded.
 pub(crate) const JOB_GATES: u32 = 11;
 
@@ -142,7 +130,7 @@ impl Command {
             Self::FindStrangers { strangers, .. } if strangers.iter().any(|it| it.footprint.is_some()) => FOOTPRINTS,
             Self::Hold { .. } => HOLDS,
             Self::ChangeVolumes { .. } => VOLUMES,
-            Self::Configure { settings } if *settings != settings.writable_at(VOLUMES - 1) => VOLUMES,
+            Self::Configure { settings } if *settings != writable_settings(settings, VOLUMES - 1) => VOLUMES,
             Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::ExpireVolume { .. })) => VOLUMES,
             Self::RestoreApps { .. } => GROUP_ROLLBACKS,
             Self::PutEnvironment { order, .. } if order.apps.iter().any(|it| level_of(&it.0) >= JOB_GATES) => JOB_GATES,
@@ -241,4 +229,13 @@ impl State {
         let level = levels.min()?;
         (level > self.level()).then_some(Command::Raise { level })
     }
+}
+
+/// Returns `settings` with defaults for those that cannot be written at `level`.
+pub fn writable_settings(settings: &Settings, level: u32) -> Settings {
+    let mut settings = settings.clone();
+    if level < VOLUMES {
+        settings.volume_retention_ms = Settings::default().volume_retention_ms;
+    }
+    settings
 }

@@ -28,8 +28,6 @@
 //! | [`agent`] | the agent's half: assignments to container operations |
 //! | [`catalog`] | instances to Consul services |
 
-pub mod model;
-
 pub mod command;
 pub mod event;
 
@@ -56,8 +54,8 @@ pub mod layers;
 pub mod level;
 pub mod line;
 pub mod liveness;
+mod needed_images;
 mod older;
-pub mod pattern;
 pub mod place;
 pub mod plan;
 pub mod rebalancing;
@@ -75,9 +73,6 @@ pub mod secrets;
 mod services;
 mod volumes;
 mod work;
-
-pub mod agent;
-pub mod catalog;
 
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;

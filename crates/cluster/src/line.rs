@@ -4,8 +4,8 @@
 //! leader keeps it with the connections of those who wait, and a place is known by when it was taken, in the cluster's
 //! own time, so that whoever comes again finds it at another leader too.
 
-use crate::model::{DeploymentId, LockId, Moment};
 use crate::state::State;
+use model::{DeploymentId, LockId, Moment};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
@@ -108,8 +108,8 @@ pub struct NoPlace;
 mod tests {
     use super::*;
     use crate::command::{Command, Entry, Expect, Principal};
-    use crate::model::{AppId, ClusterId, Timestamp};
     use crate::testing;
+    use model::{AppId, ClusterId, Timestamp};
     use proptest::prelude::*;
 
     fn place(since: u64) -> Place {

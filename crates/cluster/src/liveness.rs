@@ -14,9 +14,9 @@ use crate::alarms::Alarms;
 use crate::command::Command;
 use crate::event::Event;
 use crate::level::HOLDS;
-use crate::model::{Moment, NodeId, Timestamp};
 use crate::state::State;
 use crate::work;
+use model::{Moment, NodeId, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A leader's judgement of its nodes. Its times are of a monotonic clock in milliseconds, not of the log's.

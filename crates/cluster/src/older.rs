@@ -1,7 +1,7 @@
 //! States that older programs wrote: what has come to be told apart since is taken from what was one then.
 
-use crate::model::{App, Instance, Moment, Node, NodeStatus, Timestamp};
 use crate::state::State;
+use model::{App, Instance, Moment, Node, NodeStatus, Timestamp};
 use std::sync::Arc;
 
 impl State {

@@ -11,8 +11,8 @@ mod rule;
 mod rules;
 mod search;
 
-use crate::model::{App, InstanceId, Moment, NodeId};
 use crate::state::State;
+use model::{App, InstanceId, Moment, NodeId};
 use search::Search;
 use std::cmp::Reverse;
 

@@ -10,13 +10,13 @@ use crate::event::Event;
 use crate::explain;
 use crate::gain;
 use crate::level::DECLINES;
-use crate::model::{
-    App, AppId, Deployment, DeploymentId, Environment, InstanceId, LockId, Moment, NodeId, PathId, StopReason,
-};
 use crate::place::{self, Placed, Room};
 use crate::relief::{PAUSE_MS, Relief, Wards};
 use crate::rollout::{self, Decision};
 use crate::state::State;
+use model::{
+    App, AppId, Deployment, DeploymentId, Environment, InstanceId, LockId, Moment, NodeId, PathId, StopReason,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

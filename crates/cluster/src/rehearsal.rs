@@ -1,13 +1,13 @@
 //! What would become of a change: the real commands, plans and placements, on a copy of the state, with agents that do
 //! at once as they are told, and instances that serve as soon as they run.
 
-use crate::agent::{Observation, Seen};
 use crate::command::{Applied, Command, Entry, Principal, Rejected, Step};
 use crate::event::Event;
-use crate::model::{AppId, End, EndKind, Goal, Health, Instance, InstanceId, Moment, NodeId, Readiness, StopReason};
 use crate::plan::{Agenda, plan};
 use crate::state::State;
 use imbl::OrdMap;
+use model::protocol::{Observation, Seen};
+use model::{AppId, End, EndKind, Goal, Health, Instance, InstanceId, Moment, NodeId, Readiness, StopReason};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! Why something that is asked of the cluster changes nothing.
 
-use crate::model::{
+use model::{
     AppId, DeploymentId, ENVIRONMENTS_MAX, InstanceId, LOGINS_MAX, Lock, LockId, MEMBERS_MAX, NodeId, PathId,
     RUN_POLICIES_MAX, Role, SECRETS_MAX, TOKENS_MAX, Timestamp, Version,
 };

@@ -1,7 +1,7 @@
 //! Queries about release commands, and about the jobs that apps wait for.
 
-use crate::model::{App, AppId, AppSpec, JobGate, RUNS_KEPT, ReleaseCommand, Run, RunOutcome, Version};
 use crate::state::State;
+use model::{App, AppId, AppSpec, JobGate, ReleaseCommand, Version};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -38,41 +38,5 @@ impl State {
             self.lookups.rosters.define(&app, &self.instances, &self.nodes);
             self.apps.insert(app.id.clone(), app);
         }
-    }
-}
-
-impl App {
-    /// Returns the jobs that must succeed before the desired version may start, if there are any.
-    pub fn awaited_jobs(&self) -> Option<&BTreeSet<AppId>> {
-        self.gate.blocked.get(&self.current.version)
-    }
-
-    /// Whether the desired version may not start yet.
-    pub fn is_blocked(&self) -> bool {
-        self.awaited_jobs().is_some()
-    }
-
-    /// Whether `run` used the job's current container definition.
-    pub(crate) fn ran_current_definition(&self, run: &Run) -> bool {
-        self.versions.get(&run.version).is_some_and(|it| it.spec.run == self.current.spec.run)
-    }
-
-    /// Whether the job's most recent run succeeded with its current container definition.
-    pub(crate) fn last_run_succeeded(&self) -> bool {
-        self.runs.as_ref().and_then(|it| it.last()).is_some_and(|it| self.succeeded_with_current_definition(it))
-    }
-
-    /// Whether this is a job without a schedule whose current container definition has never run successfully.
-    pub(crate) fn owes_run(&self) -> bool {
-        let runs = self.runs.as_deref();
-        let has_succeeded = runs.is_some_and(|it| it.past.iter().any(|it| self.succeeded_with_current_definition(it)));
-        // The successful run may have dropped out of the history, so the deployment's outcome decides.
-        let deployed_well = || self.arrivals.get(&self.current.version).is_none_or(|it| it.failed.is_none());
-        let is_forgotten = runs.is_some_and(|it| it.count > RUNS_KEPT as u64) && deployed_well();
-        self.current.spec.is_unscheduled_job() && !has_succeeded && !is_forgotten
-    }
-
-    fn succeeded_with_current_definition(&self, run: &Run) -> bool {
-        run.end.as_ref().is_some_and(|it| it.outcome == RunOutcome::Succeeded) && self.ran_current_definition(run)
     }
 }

@@ -4,8 +4,8 @@
 //! them at once has machines start what they could not serve anyway, and takes the rest of their breath. So a few are
 //! replaced at a time; the others have the time to recover, and who does stays.
 
-use crate::model::{App, Health, Instance, InstanceId, Moment, NodeId, StopReason};
 use crate::state::State;
+use model::{App, Health, Instance, InstanceId, Moment, NodeId, StopReason};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// From some that were replaced to the next ones: in this time a machine that was relieved of them answers again.

@@ -6,14 +6,14 @@
 //! planned and placed as it would be.
 
 use crate::command::{Command, Expect, Principal};
-use crate::model::{
-    ANY_ROLE, App, AppSpec, AppVersion, Constraint, Moment, PortSpec, Resources, Timestamp, Version, WantedHostPort,
-};
-use crate::pattern::Patterns;
 use crate::place::{self, Hurdle, Room, Rules};
 use crate::rehearsal::Rehearsal;
 use crate::rollout;
 use crate::state::State;
+use model::pattern::Patterns;
+use model::{
+    ANY_ROLE, App, AppSpec, AppVersion, Constraint, Moment, PortSpec, Resources, Timestamp, Version, WantedHostPort,
+};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

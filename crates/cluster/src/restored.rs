@@ -7,9 +7,9 @@
 
 use crate::command::{Command, Entry, Principal};
 use crate::level::{JOB_GATES, LEVEL};
-use crate::model::{Comparison, Gap, Member, Timestamp};
 use crate::state::State;
 use imbl::OrdMap;
+use model::{Comparison, Gap, Member, Timestamp};
 
 /// So many entries a millisecond since 1970 no cluster has written, and 48 bits are enough for them until the year 2861.
 const ENTRIES_PER_MS: u64 = 10;

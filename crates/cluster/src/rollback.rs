@@ -1,7 +1,7 @@
 //! Chooses the versions that an app, or all apps of a group, roll back to.
 
-use crate::model::{App, AppId, AppVersion, Deployment, Failing, Outcome, PathId, Version};
 use crate::state::State;
+use model::{App, AppId, AppVersion, Deployment, Failing, Outcome, PathId, Version};
 use std::sync::Arc;
 
 /// What rolling back a group does.
@@ -111,11 +111,4 @@ fn desired_before(app: &App, limit: Version) -> impl Iterator<Item = &Arc<AppVer
         app.versions.range(..it.version).next_back().is_some_and(|(_, previous)| previous.configured > it.configured)
     };
     app.versions.range(..limit).rev().map(|(_, it)| it).filter(move |it| !is_scaled_fallback(it))
-}
-
-impl AppVersion {
-    /// Whether both versions define the same app, apart from the number of instances.
-    fn has_definition_of(&self, other: &Self) -> bool {
-        self.spec.run == other.spec.run && self.spec.policy == other.spec.policy
-    }
 }

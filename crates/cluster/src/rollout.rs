@@ -5,13 +5,13 @@
 //! [`UpgradeStrategy::min_healthy`](crate::UpgradeStrategy::min_healthy) instances serve, at most
 //! [`max_running`](crate::UpgradeStrategy::max_running) exist.
 
-use crate::model::{
-    App, AppVersion, Closeness, Condition, Goal, Health, Instance, InstanceId, KillSelection, Moment, NodeStatus,
-    Operator, StopReason, Timestamp, Unreachable, WantedHostPort,
-};
 use crate::roster::{Ages, Members};
 use crate::state::State;
 use crate::work;
+use model::{
+    App, AppVersion, Closeness, Condition, Goal, Health, Instance, InstanceId, KillSelection, Moment, NodeStatus,
+    Operator, StopReason, Timestamp, Unreachable, WantedHostPort,
+};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::iter::Peekable;

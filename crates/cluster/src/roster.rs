@@ -4,11 +4,9 @@
 //! good: one of them answers for all. What is kept here follows from the instances and their nodes, as sets: it is
 //! never part of a snapshot, and the same after any history.
 
-use crate::model::{
-    App, AppId, Condition, Goal, Health, Instance, InstanceId, Moment, Node, NodeId, StopReason, Version,
-};
 use crate::work;
 use imbl::{OrdMap, OrdSet};
+use model::{App, AppId, Condition, Goal, Health, Instance, InstanceId, Moment, Node, NodeId, StopReason, Version};
 use std::borrow::{Borrow, Cow};
 use std::sync::Arc;
 

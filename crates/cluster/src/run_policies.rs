@@ -1,7 +1,7 @@
 //! Which run policies there are, for whom, and how much of their quotas is taken.
 
-use crate::model::{AppId, PathId, RunPolicy, Share};
 use crate::state::State;
+use model::{AppId, PathId, RunPolicy, Share};
 use std::sync::Arc;
 
 impl State {

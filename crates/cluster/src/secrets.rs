@@ -1,16 +1,14 @@
 //! Who has which secret, and which of its values.
 
-use crate::agent::Assignment;
-use crate::model::{App, AppSpec, AppVersion, PathId, Sealed, Secret, Version};
 use crate::state::State;
+use model::LOGIN_NAME;
+use model::protocol::Assignment;
+use model::{App, AppSpec, AppVersion, PathId, Sealed, Secret, Version};
 use std::sync::Arc;
 
 /// The last part of the path of a secret that registries are shown, for all apps that may have it and name no other one: a
 /// `config.json` of Docker's, as `docker login` writes it.
 pub const REGISTRY_LOGIN: &str = "docker-config";
-
-/// By what an agent knows the secret for registries among an instance's. No app can give one this name.
-pub const LOGIN_NAME: &str = "";
 
 /// What an instance is to be given of a secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,12 +95,5 @@ impl State {
         let held = app.held.and_then(|it| it.at).or(app.gate.fallback);
         let wanted = (!app.removing).then_some(&app.current);
         runs.chain(before).chain(held).filter_map(|it| app.versions.get(&it)).chain(wanted)
-    }
-}
-
-impl AppVersion {
-    /// Whether its instances have this secret.
-    pub fn has(&self, secret: &PathId) -> bool {
-        self.spec.run.secrets.values().any(|it| it == secret)
     }
 }

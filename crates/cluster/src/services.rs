@@ -1,8 +1,8 @@
 //! Which apps are found under which name: two that have one are told so when they come, however many apps there are.
 
-use crate::catalog::service_names;
-use crate::model::{App, AppId, AppSpec};
 use imbl::{OrdMap, OrdSet};
+use model::catalog::service_names;
+use model::{App, AppId, AppSpec};
 
 /// The apps by the names of their services.
 #[derive(Clone, Debug, Default)]

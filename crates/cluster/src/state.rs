@@ -3,21 +3,20 @@
 mod lookups;
 mod tally;
 
-use crate::agent::Assignment;
 use crate::capacity::Capacity;
-use crate::catalog::service_names;
 use crate::external::External;
-use crate::model::LATE_MS_MAX;
-use crate::model::{
-    Answered, App, AppId, AppSpec, AppVersion, ClusterId, Comparison, Deployment, DeploymentId, Environment, Gap, Goal,
-    Grave, Group, GroupSpec, HealthCheck, Instance, InstanceId, JobTerms, Lock, LockId, Member, Moment, Node, NodeId,
-    PathId, PerfReport, PodCommand, Policy, Release, Reservation, Revoked, Run, RunPolicy, RunSpec, SCHEDULE_LABEL,
-    Schedule, Secret, Settings, Shared, StopReason, Sum, Timestamp, Token, Trust, Version,
-};
 use crate::services::Services;
 use crate::work;
 use imbl::{OrdMap, OrdSet, Vector};
 pub(crate) use lookups::Lookups;
+use model::catalog::service_names;
+use model::protocol::Assignment;
+use model::{
+    Answered, App, AppId, AppSpec, AppVersion, ClusterId, Comparison, Deployment, DeploymentId, Environment, Gap, Goal,
+    Grave, Group, GroupSpec, Instance, InstanceId, Lock, LockId, Member, Moment, Node, NodeId, PathId, PerfReport,
+    PodCommand, Policy, Release, Reservation, Revoked, RunPolicy, RunSpec, Secret, Settings, Shared, StopReason, Sum,
+    Timestamp, Token, Trust, Version,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -48,7 +47,7 @@ pub struct State {
     /// The newest version that anything was given: none is given twice, and none before it, whatever the clocks say.
     #[serde(default)]
     pub(crate) newest_version: Version,
-    pub(crate) apps: OrdMap<AppId, Arc<App>>,
+    pub apps: OrdMap<AppId, Arc<App>>,
     pub(crate) instances: OrdMap<InstanceId, Arc<Instance>>,
     pub(crate) nodes: OrdMap<NodeId, Arc<Node>>,
     pub(crate) deployments: OrdMap<DeploymentId, Arc<Deployment>>,
@@ -59,9 +58,9 @@ pub struct State {
     /// The kept versions of the tree of groups and apps, oldest first; each deployment that changes it makes one.
     pub(crate) tree: OrdSet<Version>,
     /// Apps that were deleted since the oldest kept version of the tree, by name and by when.
-    pub(crate) graves: OrdMap<AppId, OrdMap<Version, Arc<Grave>>>,
+    pub graves: OrdMap<AppId, OrdMap<Version, Arc<Grave>>>,
     pub(crate) reservations: OrdMap<InstanceId, Arc<Reservation>>,
-    pub(crate) settings: Settings,
+    pub settings: Settings,
     /// How many ports of wanted versions have this service port.
     pub(crate) service_ports: OrdMap<u16, u32>,
     /// Where the search for the next free service port starts.
@@ -77,7 +76,7 @@ pub struct State {
     #[serde(default)]
     pub(crate) locks: OrdMap<LockId, Arc<Lock>>,
     /// What may be written, as [`State::level`] has it; 0 where no member has said what it reads.
-    #[serde(default, skip_serializing_if = "crate::model::is_none_yet")]
+    #[serde(default, skip_serializing_if = "model::is_none_yet")]
     pub(crate) level: u32,
     /// Who belongs to the control plane; nobody where its founders have not said so yet.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
@@ -86,13 +85,13 @@ pub struct State {
     #[serde(default, skip_serializing_if = "OrdSet::is_empty")]
     pub(crate) former_members: OrdSet<u64>,
     /// The highest number that a member was given.
-    #[serde(default, skip_serializing_if = "crate::model::is_none_yet")]
+    #[serde(default, skip_serializing_if = "model::is_none_yet")]
     pub(crate) last_member: u64,
     /// What each member's program reads, by its id.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub(crate) readers: OrdMap<u64, u32>,
     /// The agents whose certificates count no more.
-    #[serde(default, skip_serializing_if = "crate::model::is_none_yet")]
+    #[serde(default, skip_serializing_if = "model::is_none_yet")]
     pub(crate) revoked: Revoked,
     /// By what users are known; the sum of each token.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
@@ -355,7 +354,7 @@ impl State {
     }
 
     /// What a deployment does to an app, while it holds it.
-    pub fn change_of(&self, app: &App) -> Option<&crate::model::Change> {
+    pub fn change_of(&self, app: &App) -> Option<&model::Change> {
         self.deployments.get(&app.deployment?)?.changes.get(&app.id)
     }
 
@@ -641,186 +640,4 @@ impl State {
 fn buried_at(graves: &OrdMap<Version, Arc<Grave>>, version: Version) -> Option<&Arc<AppVersion>> {
     let (_, grave) = graves.iter().find(|(removed, _)| **removed > version)?;
     grave.versions.get_prev(&version).map(|(_, it)| it)
-}
-
-impl App {
-    /// The version that its instances are brought to now: the wanted one, or the one it stays at while its deployment
-    /// has not come to it or the wanted one is blocked. Absent: it has none yet.
-    pub fn aim(&self) -> Option<&Arc<AppVersion>> {
-        match self.held {
-            None if self.is_blocked() => self.versions.get(&self.gate.fallback?),
-            None => Some(&self.current),
-            Some(held) => self.versions.get(&held.at?),
-        }
-    }
-
-    /// How many instances it shall have now: as many as what they are brought to asks for, or as it had when its
-    /// deployment was paused; none where it is on its way out.
-    pub fn n_wanted(&self) -> u32 {
-        if self.removing {
-            return 0;
-        }
-        let kept = self.held.and_then(|it| it.keeps);
-        let wanted = kept.unwrap_or_else(|| self.aim().map_or(0, |it| it.spec.instances));
-        if wanted > 0 && self.is_job() { u32::from(self.run().is_some()) } else { wanted }
-    }
-
-    /// Whether it is a job: it has an instance while a run is under way, and none in between.
-    pub fn is_job(&self) -> bool {
-        self.aim().unwrap_or(&self.current).spec.policy.is_job()
-    }
-
-    /// The run of a job that is under way.
-    pub fn run(&self) -> Option<&Run> {
-        self.runs.as_ref()?.open.as_ref()
-    }
-
-    /// Whether it is a job that begins by itself, and is not suspended.
-    pub(crate) fn has_schedule(&self) -> bool {
-        let aim = self.aim().filter(|it| it.spec.instances > 0 && !self.removing && !self.is_paused());
-        aim.is_some_and(|it| it.spec.policy.labels.contains_key(SCHEDULE_LABEL))
-    }
-
-    /// Up to when its schedule is done with, where clocks show this: what was to be before somebody said so is nobody's
-    /// concern.
-    pub(crate) fn ticked(&self, clock: Timestamp) -> Timestamp {
-        let configured = self.aim().map_or(Timestamp(0), |it| it.configured);
-        let ticked = self.runs.as_ref().map_or(configured, |it| it.ticked.max(configured));
-        // Whoever was ahead by so much when it was noted was wrong.
-        if ticked.since_ms(clock) > LATE_MS_MAX { clock } else { ticked }
-    }
-
-    /// The time for which the next run of a job begins by its schedule, which may be over, where clocks show this one. Absent:
-    /// it has none, or is suspended.
-    pub fn next_run(&self, clock: Timestamp) -> Option<Timestamp> {
-        let aim = self.aim().filter(|_| self.has_schedule())?;
-        Schedule::of(&aim.spec.policy.labels).ok()??.next(self.ticked(clock), clock)
-    }
-
-    /// When a job's instance takes too long.
-    pub fn overdue_at(&self, instance: &Instance) -> Option<Moment> {
-        let started =
-            instance.started.filter(|_| instance.is_running() && instance.goal == Goal::Run && self.is_job())?;
-        let terms = JobTerms::of(&self.aim().unwrap_or(&self.current).spec.policy.labels);
-        Some(started.plus_ms(terms.timeout_ms))
-    }
-
-    /// Whether its deployment is paused.
-    pub fn is_paused(&self) -> bool {
-        self.held.is_some_and(|it| it.keeps.is_some())
-    }
-
-    /// The attributes by which its instances are counted, constraint by constraint.
-    pub(crate) fn counted_fields(&self) -> impl Iterator<Item = &str> {
-        let constraints = &self.aim().unwrap_or(&self.current).spec.policy.constraints;
-        constraints.iter().filter(|it| it.is_counted() && !it.is_by_name()).map(|it| it.field.as_str())
-    }
-
-    /// Whether a deployment replaces its out-of-date instances now. Otherwise every instance is as good as another:
-    /// nobody has asked for it, it was cancelled, or it is not the app's turn. A job's ends by itself.
-    pub fn is_turning(&self) -> bool {
-        self.deployment.is_some() && self.held.is_none() && !self.is_job()
-    }
-
-    /// Whether an instance runs what is aimed at.
-    pub fn is_current(&self, instance: &Instance) -> bool {
-        self.aim().is_some_and(|it| instance.run == it.run) || self.is_job()
-    }
-
-    /// The version whose policy an instance follows: of those that have its content, the one aimed at, or the newest;
-    /// but what health checks ask it stays the same until it is told otherwise.
-    pub fn followed_by(&self, instance: &Instance) -> Option<&Arc<AppVersion>> {
-        let newest = self.newest_for(instance)?;
-        let told = self.versions.get(&instance.follows).filter(|it| it.run == instance.run && !it.asks_as(newest));
-        let Some(told) = told else { return Some(newest) };
-        self.versions.values().rev().find(|it| it.run == instance.run && it.asks_as(told))
-    }
-
-    /// Whether an instance is yet to be told by which health checks the version aimed at judges it.
-    pub fn is_behind(&self, instance: &Instance) -> bool {
-        let newest = self.newest_for(instance).map(|it| it.version);
-        self.followed_by(instance).map(|it| it.version) != newest
-    }
-
-    fn newest_for(&self, instance: &Instance) -> Option<&Arc<AppVersion>> {
-        let aim = self.aim().filter(|it| instance.run == it.run);
-        let newest = || {
-            let launched = self.versions.get(&instance.run);
-            let held_back = |it: &&Arc<AppVersion>| it.run == instance.run;
-            self.versions.values().rev().find(held_back).or(launched)
-        };
-        aim.or_else(newest)
-    }
-
-    /// Since when an instance has been running, healthy by what it is judged by, and ready. Absent: it is not.
-    pub fn good_since(&self, instance: &Instance) -> Option<Moment> {
-        let (checked, asked) = self.asks(instance);
-        instance.good_since(checked, asked)
-    }
-
-    /// Whether an instance must be healthy, and ready, to be good.
-    pub(crate) fn asks(&self, instance: &Instance) -> (bool, bool) {
-        let asked = self.followed_by(instance).is_some_and(|it| !it.spec.policy.readiness_checks.is_empty());
-        (self.is_checked(instance), asked)
-    }
-
-    /// Whether an instance serves: running, and healthy where the version that it is judged by has health checks.
-    pub fn is_served_by(&self, instance: &Instance) -> bool {
-        instance.is_serving(self.is_checked(instance))
-    }
-
-    /// Whether the version that an instance is judged by has health checks.
-    fn is_checked(&self, instance: &Instance) -> bool {
-        let judge = self.versions.get(&instance.judged_by).filter(|it| it.run == instance.run);
-        judge.or_else(|| self.followed_by(instance)).is_some_and(|it| !it.spec.policy.health_checks.is_empty())
-    }
-
-    /// Whether an instance is judged by what the version aimed at asks.
-    pub fn is_judged_as_wanted(&self, instance: &Instance) -> bool {
-        !self.is_behind(instance) && self.is_judged(instance)
-    }
-
-    /// Whether what is known of an instance's health is the answer to what the version that it follows asks; where
-    /// nobody can say any more what was asked, it is.
-    pub fn is_judged(&self, instance: &Instance) -> bool {
-        let Some(asked) = self.versions.get(&instance.judged_by) else { return true };
-        self.followed_by(instance).is_none_or(|it| it.asks_as(asked))
-    }
-
-    /// Whether an instance is ready to take an old one's place, as far as its readiness check is concerned.
-    pub fn is_ready(&self, instance: &Instance) -> bool {
-        instance.readiness.ready
-            || self.followed_by(instance).is_none_or(|it| it.spec.policy.readiness_checks.is_empty())
-    }
-
-    /// Whether the wanted version has health checks.
-    pub fn has_checks(&self) -> bool {
-        !self.current.spec.policy.health_checks.is_empty()
-    }
-}
-
-impl AppVersion {
-    /// Whether the health checks of both ask the same.
-    fn asks_as(&self, other: &Self) -> bool {
-        let [ours, theirs] = [self, other].map(|it| it.spec.policy.health_checks.iter().map(HealthCheck::question));
-        ours.eq(theirs)
-    }
-
-    /// How many instances an update must leave healthy, and how many it may have at once (`docs/marathon.md`, Upgrade
-    /// strategy). A resident app never has more than wanted: an old instance goes before its successor comes.
-    pub fn limits(&self) -> (u32, u32) {
-        let (n, upgrade) = (self.spec.instances, self.spec.policy.upgrade);
-        if self.spec.policy.is_job() {
-            return (0, 1);
-        }
-        if self.spec.is_resident() {
-            return (upgrade.min_healthy(n).min(n.saturating_sub(1)), n);
-        }
-        (upgrade.min_healthy(n), upgrade.max_running(n))
-    }
-
-    /// How many host ports an instance takes.
-    pub fn n_host_ports(&self) -> usize {
-        self.spec.run.host_ports().count()
-    }
 }

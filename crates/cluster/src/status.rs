@@ -3,10 +3,10 @@
 //!
 //! [`RULES`] is the table: the first rule that holds counts, the gravest stands first.
 
-use crate::model::{App, Cause, EndKind, Failure, Instance, Moment, Streak, Timestamp};
 use crate::place::{Reason, Rules};
 use crate::rollout;
 use crate::state::{State, Tally};
+use model::{App, Cause, EndKind, Failure, Instance, Moment, Streak, Timestamp};
 use std::collections::BTreeMap;
 
 #[cfg(test)]

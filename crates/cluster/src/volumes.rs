@@ -1,8 +1,8 @@
 //! Queries about persistent volumes: which ones an app uses, and what an importing instance loads.
 
 use crate::level::VOLUMES;
-use crate::model::{App, AppSpec, DATA_LABEL, Instance, Reservation, VolumeRole};
 use crate::state::State;
+use model::{App, AppSpec, DATA_LABEL, Instance, Reservation, VolumeRole};
 use std::sync::Arc;
 
 impl State {

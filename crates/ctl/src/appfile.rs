@@ -34,8 +34,8 @@ pub(crate) use schema::schema;
 pub(crate) use shorten::{in_order, shorten, size, time, to_yaml};
 pub(crate) use tree::{Data, Field, Node, Place, parse};
 
-use api::definition;
 use serde_json::Value;
+use wire::definition;
 
 /// Reads the apps of a file.
 ///

@@ -6,13 +6,13 @@ use crate::io::Io;
 use crate::remote::Request;
 use crate::session::Session;
 use crate::{Color, Global, Output, text};
-use api::{v2, v3};
 use clap::{Arg, Command, ValueHint};
 use clap_complete::engine::{ArgValueCompleter, CompletionCandidate};
 use clap_complete::env::CompleteEnv;
 use serde::Deserialize;
 use std::ffi::OsStr;
 use std::time::Duration;
+use wire::{v2, v3};
 
 /// Who presses Tab waits no longer for names: then there are none.
 const PATIENCE: Duration = Duration::from_millis(300);

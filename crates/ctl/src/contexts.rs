@@ -1,7 +1,7 @@
 //! Clusters that a person knows by name: where each is, and by which CA it is known.
 
 use crate::error::{Error, Kind, Result};
-use api::tls::{Fingerprint, Trust};
+use http_client::tls::{Fingerprint, Trust};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io::{ErrorKind, Write as _};
@@ -97,7 +97,7 @@ impl Contexts {
         self.contexts.get(name).ok_or_else(|| {
             let err = Error::new(Kind::NotFound, format!("there is no context `{name}`"));
             let names: Vec<&str> = self.contexts.keys().map(String::as_str).collect();
-            match (api::definition::nearest(name, &names), &names[..]) {
+            match (wire::definition::nearest(name, &names), &names[..]) {
                 (Some(it), _) => err.hint(format!("did you mean `{it}`?")),
                 (None, []) => err.hint("`ekiden context add NAME URL` makes one"),
                 (None, names) => err.hint(format!("there are {}", names.join(", "))),

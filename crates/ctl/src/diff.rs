@@ -1,8 +1,8 @@
 //! What differs between two definitions, field by field: what a server has before and after an update, or two releases.
 
-use api::definition::BESIDE;
-use api::v3::FieldChange;
 use serde_json::{Map, Value};
+use wire::definition::BESIDE;
+use wire::v3::FieldChange;
 
 /// Longer values are not printed, only that they changed.
 const VALUE_MAX: usize = 40;
@@ -12,7 +12,7 @@ const LINES_MAX: usize = 12;
 
 /// The lines for two apps as they are printed; what is beside their definitions does not count.
 pub(crate) fn between(before: &Value, after: &Value) -> Vec<String> {
-    lines(&api::diff::changes(&definition(before), &definition(after)))
+    lines(&wire::diff::changes(&definition(before), &definition(after)))
 }
 
 /// `~ cpus 0.5 → 0.75`, `+ env.FOO`, `- healthChecks(0).path /ok`. Values of the environment are not printed: logs of

@@ -5,11 +5,11 @@ use crate::error::{Error, Kind, Result};
 use crate::progress::{Progress, Reasons};
 use crate::remote::Request;
 use crate::session::Session;
-use api::v2::{AppInfo, AppSingle, PodStatus, Queue, QueueItem};
-use api::v3::{Change, Evidence, InstanceCounts};
 use clap::Args;
 use std::time::Duration;
 use tokio::time::Instant;
+use wire::v2::{AppInfo, AppSingle, PodStatus, Queue, QueueItem};
+use wire::v3::{Change, Evidence, InstanceCounts};
 
 /// How to wait for a deployment's end.
 #[derive(Clone, Debug, Default, Args)]
@@ -18,7 +18,7 @@ pub(crate) struct Wait {
     #[arg(id = "wait", short, long)]
     pub(crate) is_wanted: bool,
     /// Wait so long at most; the deployment itself goes on
-    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = api::time::parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = wire::time::parse_duration)]
     pub(crate) timeout: Duration,
     /// Do not wait for better times: end as soon as an instance fails or no node takes one
     #[arg(long)]
@@ -203,7 +203,7 @@ impl Watched {
 
     async fn try_look(&mut self, session: &Session<'_>, wait: &Wait) -> Result<()> {
         let request = Request::get(format!("/v3/deployments/{}", self.id));
-        let (seen, _) = session.ask::<api::v3::Deployment>(request).await.map_err(unknown)?;
+        let (seen, _) = session.ask::<wire::v3::Deployment>(request).await.map_err(unknown)?;
         let mut apps = Vec::new();
         for change in &seen.changes {
             apps.push(look_at_app(session, change, &seen.version).await?);

@@ -80,7 +80,7 @@ impl Io {
     pub fn of_process() -> Self {
         let set = |name| std::env::var_os(name).is_some_and(|it| !it.is_empty());
         // What is no name here is none that anybody knows him by.
-        let name = |it: &&str| std::env::var(it).ok().filter(|it| api::user::is_name(it));
+        let name = |it: &&str| std::env::var(it).ok().filter(|it| wire::user::is_name(it));
         let interrupted = async {
             tokio::select! {
                 () = first(SignalKind::interrupt()) => {}

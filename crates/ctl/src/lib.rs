@@ -36,18 +36,18 @@ mod terminal;
 mod text;
 mod verbs;
 
-use api::tls::Fingerprint;
 use clap::{Args as _, ValueEnum};
+use http_client::tls::Fingerprint;
 use std::future::{Future, pending};
 use std::path::PathBuf;
 use std::pin::Pin;
 use std::time::Duration;
 
-pub use api::time::parse_duration;
 pub use complete::complete;
 pub use io::{Io, Pace, Variables};
 pub use output::Output;
 pub use verbs::Verb;
+pub use wire::time::parse_duration;
 
 use error::Kind;
 use session::Session;
@@ -91,7 +91,7 @@ pub struct Global {
     pub yes: bool,
     /// Where others hold what is to be changed by a deployment: wait so long for them, in the order of asking, instead of
     /// ending with 6
-    #[arg(long, global = true, env = "EKIDEN_WAIT_FOR_LOCK", value_name = "TIME", value_parser = api::time::parse_duration)]
+    #[arg(long, global = true, env = "EKIDEN_WAIT_FOR_LOCK", value_name = "TIME", value_parser = wire::time::parse_duration)]
     pub wait_for_lock: Option<Duration>,
     /// With --wait-for-lock: wait also for somebody's lock
     #[arg(long, global = true)]

@@ -4,11 +4,11 @@ use crate::appfile::{App, Fault};
 use crate::error::{Error, Kind, Result};
 use crate::file::{self, Reading, Source};
 use crate::session::Session;
-use api::v3::Plan;
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
+use wire::v3::Plan;
 
 /// What is wanted, and how it is to be carried out.
 #[derive(Clone, Debug, Args)]

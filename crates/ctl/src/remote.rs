@@ -6,18 +6,18 @@ pub(crate) use socket::Socket;
 
 use crate::error::{Error, Kind, Result};
 use crate::text;
-use api::codes::Code;
-use api::outbound::{Client, Proxies, ProxyError};
-use api::tls::{Fault, Fingerprint, Trust};
-use api::v2::{Details, ErrorBody, ErrorDetail};
-use api::v3::Problem;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
+use http_client::tls::{Fault, Fingerprint, Trust};
+use http_client::{Client, Proxies, ProxyError};
 use hyper::body::Incoming;
 use hyper::header::HeaderValue;
 use hyper::{Method, StatusCode, Uri, header};
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
+use wire::codes::Code;
+use wire::v2::{Details, ErrorBody, ErrorDetail};
+use wire::v3::Problem;
 
 /// A server that takes longer to accept a connection is passed over.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -364,7 +364,7 @@ impl Remote {
         let body = request.body.clone().unwrap_or_default();
         let mut built = hyper::Request::builder();
         if let Some(user) = &self.user {
-            built = built.header(api::user::HEADER, user);
+            built = built.header(wire::user::HEADER, user);
         }
         if let Some(token) = &self.token {
             built = built.header(header::AUTHORIZATION, token);

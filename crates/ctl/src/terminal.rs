@@ -1,9 +1,9 @@
 //! The terminal of this process, while another program has it.
 
-use api::v3::TerminalSize;
 use rustix::termios::{OptionalActions, Termios, tcgetattr, tcgetwinsize, tcsetattr};
 use std::io;
 use tokio::signal::unix::{Signal, SignalKind, signal};
+use wire::v3::TerminalSize;
 
 /// A terminal that passes every key on, also Ctrl-C, and echoes none; as it was when this is dropped.
 pub(crate) struct Raw {

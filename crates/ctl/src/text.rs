@@ -75,7 +75,7 @@ pub(crate) fn duration(it: Duration) -> String {
 /// How long ago something was, in one unit: `12s`, `5m`, `3h`, `41d`; `-` where it never was, as the version of the root
 /// of a new cluster.
 pub(crate) fn age(now_ms: u64, then: &str) -> String {
-    let Some(then) = api::time::parse(then).filter(|it| it.0 > 0) else { return "-".to_owned() };
+    let Some(then) = wire::time::parse(then).filter(|it| it.0 > 0) else { return "-".to_owned() };
     let seconds = now_ms.saturating_sub(then.0) / 1000;
     match seconds {
         0..60 => format!("{seconds}s"),
@@ -109,8 +109,8 @@ pub(crate) fn id(typed: &str) -> Result<String, String> {
 
 /// A user's name as typed.
 pub(crate) fn user(typed: &str) -> Result<String, String> {
-    let wrong = || format!("a name has at most {} characters, all of which can be seen", api::user::CHARS_MAX);
-    if api::user::is_name(typed) { Ok(typed.to_owned()) } else { Err(wrong()) }
+    let wrong = || format!("a name has at most {} characters, all of which can be seen", wire::user::CHARS_MAX);
+    if wire::user::is_name(typed) { Ok(typed.to_owned()) } else { Err(wrong()) }
 }
 
 /// A reason as typed; a script's empty variable is none.

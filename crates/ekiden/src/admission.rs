@@ -6,9 +6,9 @@ use crate::config::{AgentDir, ServerDir};
 use crate::process::say;
 use crate::restore::{self, RestoreArgs};
 use anyhow::{Context, bail, ensure};
-use api::link::{Greeting, Link};
 use identity::registry::{Answer, Application, Grant, Joiner};
 use identity::{Authority, Guest, Identity, Invited, Keyring, Papers, Request, Role, Subject};
+use link::{Greeting, Link};
 use scheduler::recovery::Remains;
 use std::io::Write as _;
 use std::path::Path;
@@ -230,7 +230,7 @@ fn recover(RecoverArgs { dir, yes }: &RecoverArgs) -> anyhow::Result<()> {
          Members {} do not belong to the cluster any more then: they must not run now, and are refused when they come back.\n",
         last.term,
         last.index,
-        api::time::print(remains.time()),
+        wire::time::print(remains.time()),
         state.n_instances(),
         others.join(", "),
     ));

@@ -2,7 +2,7 @@
 
 use crate::config::{ServerConfig, Tls};
 use anyhow::{Context, anyhow};
-use api::tls::Certificate;
+use http_client::tls::Certificate;
 use identity::{Authority, Span};
 use prometheus::{IntGauge, Registry};
 use std::collections::BTreeSet;

@@ -5,12 +5,12 @@
 //! leader that has a Consul agent at hand deletes those whose instances are not waited for: as soon as others serve in their
 //! place, or Consul too holds the node for dead.
 
-use api::causes::with_causes;
-use api::control::ControlPlane as _;
 use cluster::State;
 use cluster::estate::{is_left_behind, is_made_up_for, left_behind};
 use consul_agent::{Client, Error};
+use control::ControlPlane as _;
 use futures::future::try_join_all;
+use link::causes::with_causes;
 use scheduler::Control;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};

@@ -3,7 +3,7 @@
 use crate::config::ServerDir;
 use crate::process::say;
 use anyhow::{Context, bail};
-use api::snapshot;
+use control::snapshot;
 use identity::{Authority, Keyring, Role, Subject};
 use scheduler::restoring;
 use std::io::Read as _;

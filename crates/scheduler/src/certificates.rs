@@ -5,10 +5,10 @@ mod tokenless;
 pub use tokenless::Enrollment;
 
 use crate::control::Control;
-use api::link::Link;
 use identity::enrollment::{self, Applicant, Response};
 use identity::registry::{self, Application, Claim};
 use identity::{Identity, Invited, Role, Stream, Subject};
+use link::Link;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};

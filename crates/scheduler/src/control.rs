@@ -10,22 +10,22 @@ use crate::member::{Refused, Status};
 use crate::replica::{self, Handle, Next};
 use crate::sessions;
 use crate::state_machine::payload;
-use api::control::{
-    Channel, ControlPlane, Conversation, EventItem, Freshness, Happened, Held, Leadership, MemberState, SubmitError,
-};
-use api::link::{self, Greeting};
-use api::user::sum_of;
-use cluster::agent::{
-    DataAnswer, DataQuery, ExecQuery, FromExec, ImageAnswer, ImageQuery, LogAnswer, LogQuery, OrphanAnswer, Question,
-    StatsAnswer, StatsQuery,
-};
 use cluster::{
     AppSpec, Applied, Clear, ClusterId, Command, Event, Member, Moment, NodeId, Outcome, PathId, Principal, Rejected,
     Sealed, Settings, State, Timestamp,
 };
+use control::sum_of;
+use control::{
+    Channel, ControlPlane, Conversation, EventItem, Freshness, Happened, Held, Leadership, MemberState, SubmitError,
+};
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use identity::{Identity, Invited};
+use link::Greeting;
+use model::protocol::{
+    DataAnswer, DataQuery, ExecQuery, FromExec, ImageAnswer, ImageQuery, LogAnswer, LogQuery, OrphanAnswer, Question,
+    StatsAnswer, StatsQuery,
+};
 use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounter, IntGauge, Opts, Registry};
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
@@ -678,7 +678,7 @@ impl Control {
                 let mut link = link?;
                 let reason = match tokio::time::timeout(ANSWERS_WITHIN, link.receive::<A>()).await {
                     Ok(Ok(answer)) => return (!answer.is_end()).then_some((answer, Some(link))),
-                    Ok(Err(api::link::Error::Closed)) => return Some((A::cut()?, None)),
+                    Ok(Err(link::Error::Closed)) => return Some((A::cut()?, None)),
                     Ok(Err(error)) => error.to_string(),
                     Err(_) => format!("it said nothing for {} s", ANSWERS_WITHIN.as_secs()),
                 };

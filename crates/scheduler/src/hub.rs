@@ -9,13 +9,13 @@ use crate::replica::{Handle, SubmitError};
 use crate::sessions::{Answer, Config, Effect, Letter, LinkId, Sent, Sessions};
 use crate::state_machine::payload;
 use crate::vault::Vault;
-use api::link::{
-    Budget, Error, Frame, Greeting, Link, MAX_FRAME_BYTES, Receiver, SMALL_FRAME_BYTES, Sender, decode, encode,
-};
-use cluster::agent::images::{NEEDED_IMAGES_TICKET, NeededImagesRequest};
-use cluster::agent::{FromAgent, Question, ToAgent};
 use cluster::{NodeId, Principal, Rejected, State, Timestamp};
 use identity::{Identity, Stream};
+use link::{
+    Budget, Error, Frame, Greeting, Link, MAX_FRAME_BYTES, Receiver, SMALL_FRAME_BYTES, Sender, decode, encode,
+};
+use model::protocol::{FromAgent, Question, ToAgent};
+use model::protocol::{NEEDED_IMAGES_TICKET, NeededImagesRequest};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::hash::{BuildHasher as _, Hasher as _, RandomState};

@@ -4,10 +4,10 @@
 //! certificate of who asks whether that one knows more than he does.
 
 use crate::vault::Vault;
-use api::link::{Error as LinkError, Greeting, Link};
 use identity::registry::{Answer, Application, Grant};
 use identity::rotation::{self, Outlook};
 use identity::{Error, Identity};
+use link::{Error as LinkError, Greeting, Link};
 use prometheus::{IntGauge, Registry};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -3,9 +3,9 @@
 //! Pure: the shell in [`control`](crate::control) feeds it events, signs of life and the time, and proposes the
 //! commands it asks for. A new leader starts with nothing but the state.
 
-use cluster::agent::Pace;
 use cluster::liveness::{Liveness, Sign};
 use cluster::{Agenda, AppId, ClusterId, Command, Event, Member, Moment, NodeId, Settings, State, Timestamp, plan};
+use model::protocol::Pace;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A leader's own work. Made anew for each term of office: no timer and no judgement of an earlier one survives.
@@ -153,7 +153,7 @@ impl Leader {
     /// monotonic clock's time, `now` the cluster's own.
     pub fn tick(&mut self, state: &State, clock: Timestamp, now: Moment) -> Vec<Ask> {
         let lost = self.liveness.lost(state, clock);
-        let settings = self.settings.writable_at(state.level());
+        let settings = cluster::level::writable_settings(&self.settings, state.level());
         let command = if state.cluster() == ClusterId::default() {
             Command::Found { cluster: self.beginning.cluster }
         } else if *state.settings() != settings {

@@ -30,12 +30,12 @@ use node_clock::NodeClock;
 pub use note::News;
 pub use sent::{PART_BYTES, Sent};
 
-use cluster::agent::{FromAgent, Observation, Pace, ToAgent};
 use cluster::alarms::Alarms;
-use cluster::catalog::Gone;
 use cluster::claims::Claims;
 use cluster::liveness::Sign;
 use cluster::{Command, InstanceId, NodeDescription, NodeId, State, Stranger, Timestamp};
+use model::catalog::Gone;
+use model::protocol::{FromAgent, Observation, Pace, ToAgent};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// A connection, as whoever accepts them numbers it.

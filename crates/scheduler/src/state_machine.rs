@@ -1,11 +1,11 @@
 //! `cluster::State` as what is replicated.
 
 use crate::machine::{Machine, Outcome, Payload, Stamp, Unreadable};
-use api::control::Happened;
 use cluster::level::LEVEL;
 use cluster::{
     Applied, Command, Entry, Event, Instance, Moment, Node, PerfReport, Principal, Rejected, Release, Run, State,
 };
+use control::Happened;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

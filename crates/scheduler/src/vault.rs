@@ -3,9 +3,9 @@
 //! A value is sealed when a user sets it, before it is in any log, and opened when the assignment of an instance that has it
 //! is sent to its node. When something was sealed by a key that is missing, the others are asked for it (`keys`).
 
-use cluster::agent::{Assignment, Secrets};
 use cluster::{AppSpec, Clear, InstanceId, PathId, Sealed, State};
 use identity::{Error, Identity, Keyring, Unopened};
+use model::protocol::{Assignment, Secrets};
 use std::path::PathBuf;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::SystemTime;

@@ -3,7 +3,6 @@
 //! `golden/` has each command as MessagePack, in hexadecimal. A changed field that breaks this test breaks every
 //! cluster that is upgraded: give new fields a default instead. A new variant gets a file by `UPDATE_EXPECT=1`.
 
-use cluster::agent::{Observation, Seen};
 use cluster::{
     Adopted, Adoption, AppId, AppSpec, Build, CheckPort, CheckResult, Closeness, ClusterId, Command, Commit,
     Constraint, CordonTerms, DeploymentId, End, EndKind, EnvironmentTerms, Evidence, Expect, Footprint, GroupUpdate,
@@ -14,6 +13,7 @@ use cluster::{
     WantedHostPort,
 };
 use cluster::{Grants, ImportSource, PerfReport, Quota, Release, RunPolicy, VolumeChange};
+use model::protocol::{Observation, Seen};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;

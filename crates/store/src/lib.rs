@@ -3,7 +3,7 @@
 
 mod proxy;
 
-use cluster::Clear;
+use model::Clear;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::buffered::BufWriter;
 use object_store::local::LocalFileSystem;

@@ -2,8 +2,8 @@
 //! and healthy only when it is.
 
 use super::{Check, Did, Fact, is_checked};
-use cluster::agent::Seen;
 use cluster::{Command, Event, Health, InstanceId, State};
+use model::protocol::Seen;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// All orders, and all containers.

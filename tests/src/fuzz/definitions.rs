@@ -2,9 +2,9 @@
 
 use super::history::check;
 use super::server::Server;
-use api::definition;
-use api::v2;
 use serde_json::{Map, Value, json};
+use wire::definition;
+use wire::v2;
 
 fn object(bytes: &[u8]) -> Option<Map<String, Value>> {
     match serde_json::from_slice(bytes) {
@@ -73,7 +73,7 @@ const WAYS: [(&str, &str); 3] = [
 pub(super) fn patch(bytes: &[u8]) {
     let Some((choice, change)) = bytes.split_first() else { return };
     let (line, kind) = WAYS[usize::from(choice / 8) % WAYS.len()];
-    let samples = api::testing::samples();
+    let samples = wire::testing::samples();
     let mut app = samples[usize::from(choice % 8) % samples.len()].clone();
     app["id"] = json!("/a");
     let server = Server::new();

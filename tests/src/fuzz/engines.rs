@@ -2,9 +2,9 @@
 
 use agent::consul::{Consul, Registry};
 use agent::{ConsulConfig, said};
-use cluster::agent::{Agent, Container, Done, Input, Keeping, Output, Saved, Settings};
-use cluster::catalog::{Owner, Subject, Wish, diff, other_writers, services};
+use agent_core::{Agent, Container, Done, Input, Keeping, Output, Saved, Settings};
 use cluster::{AppId, ClusterId, HealthKind, InstanceId, NodeId, Timestamp, testing};
+use model::catalog::{Owner, Subject, Wish, diff, other_writers, services};
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{Read, Write};
 use std::net::TcpListener;
@@ -84,8 +84,7 @@ fn answer(output: Output, line: &[u8]) -> Option<Input> {
         Output::Keep { instance, .. } => Input::Kept { instance, result: Keeping::Gone },
         Output::Destroy { reservation } => Input::Destroyed { reservation, result: Ok(()) },
         Output::Probe { instance, check, .. } => {
-            let outcome =
-                if line == b"-" { cluster::agent::Outcome::Ignored } else { cluster::agent::Outcome::Success };
+            let outcome = if line == b"-" { agent_core::Outcome::Ignored } else { agent_core::Outcome::Success };
             Input::Probed { instance, check, outcome }
         }
         _ => return None,

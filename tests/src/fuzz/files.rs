@@ -1,6 +1,5 @@
 //! What users write in files, read by the program that they type.
 
-use api::definition;
 use clap::FromArgMatches as _;
 use ctl::{Args, Global, Io, Pace, Verb};
 use serde_json::{Map, Value};
@@ -9,6 +8,7 @@ use std::future::pending;
 use std::io::{Cursor, Write};
 use std::rc::Rc;
 use std::sync::LazyLock;
+use wire::definition;
 
 static PROGRAM: LazyLock<clap::Command> = LazyLock::new(|| ctl::grammar("ekiden"));
 
@@ -65,7 +65,7 @@ fn run(args: &Args, file: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// What a cluster would read from Marathon's form; nothing where it would refuse it.
-fn meant(marathon: &[u8]) -> Option<Vec<api::v2::App>> {
+fn meant(marathon: &[u8]) -> Option<Vec<wire::v2::App>> {
     let apps: Value = serde_json::from_slice(marathon).expect("the form is JSON");
     let apps = if let Value::Array(apps) = apps { apps } else { vec![apps] };
     let read = |it: &Value| definition::check(it.as_object().unwrap_or(&Map::new())).ok().map(|it| it.0);
@@ -79,7 +79,7 @@ pub(super) fn app_file(bytes: &[u8]) {
     let again = run(to_marathon, &short);
     let again = again.unwrap_or_else(|| panic!("what was printed is not read:\n{}", String::from_utf8_lossy(&short)));
     let mut meant_again = meant(&again).expect("what was printed is accepted");
-    let by_id = |a: &api::v2::App, b: &api::v2::App| a.id.cmp(&b.id);
+    let by_id = |a: &wire::v2::App, b: &wire::v2::App| a.id.cmp(&b.id);
     meant_first.sort_by(by_id);
     meant_again.sort_by(by_id);
     assert_eq!(meant_again, meant_first, "short forms mean something else:\n{}", String::from_utf8_lossy(&short));

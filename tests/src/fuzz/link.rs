@@ -2,9 +2,9 @@
 
 use super::history::apply;
 use super::log::CLUSTER;
-use api::link;
-use cluster::agent::{FromAgent, PROTOCOL, ToAgent};
+
 use cluster::{Entry, Instance, Moment, Principal, State, Timestamp};
+use model::protocol::{FromAgent, PROTOCOL, ToAgent};
 use scheduler::log::Recovered;
 use scheduler::machine::{Machine, Outcome, Stamp, Unreadable};
 use scheduler::member::{Config, Input, Member, Now};

@@ -161,7 +161,7 @@ pub(super) fn path(bytes: &[u8]) {
     let scope = PathId::parse("/team").expect("a path");
     for (name, sum, role, scope) in [
         ("root", cluster::Sum(1, 1), Role::Admin, PathId::root()),
-        ("team", api::user::sum_of(TOKEN), Role::Admin, scope.clone()),
+        ("team", control::sum_of(TOKEN), Role::Admin, scope.clone()),
     ] {
         let terms =
             TokenTerms { name: name.to_owned(), sum, role, scope, for_ms: None, replaces: false, of_login: false };

@@ -1,8 +1,8 @@
 //! Texts with a form of their own: whoever reads one twice reads the same.
 
-use cluster::agent::{bytes, check_parameter, device, publish, ulimit};
-use cluster::pattern::{Search, compile};
 use cluster::{AppId, DeploymentId, NodeId, PathId};
+use model::pattern::{Search, compile};
+use model::protocol::{bytes, check_parameter, device, publish, ulimit};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
@@ -64,25 +64,25 @@ fn pattern(pattern: &str, values: &str) {
 }
 
 fn times(text: &str) {
-    if let Some(time) = api::time::parse(text) {
+    if let Some(time) = wire::time::parse(text) {
         assert_eq!(
-            api::time::parse(&api::time::print(time)),
+            wire::time::parse(&wire::time::print(time)),
             Some(time),
             "a time is another one when it is read again"
         );
     }
-    if let Some(ns) = api::time::parse_nanos(text) {
-        assert_eq!(api::time::parse_nanos(&api::time::print_nanos(ns)), Some(ns));
+    if let Some(ns) = wire::time::parse_nanos(text) {
+        assert_eq!(wire::time::parse_nanos(&wire::time::print_nanos(ns)), Some(ns));
     }
-    if let Ok(duration) = api::time::parse_duration(text) {
+    if let Ok(duration) = wire::time::parse_duration(text) {
         let ms = duration.as_millis();
-        assert!(ms > u128::from(u64::MAX) || api::time::parse_duration(&format!("{ms}ms")) == Ok(duration));
+        assert!(ms > u128::from(u64::MAX) || wire::time::parse_duration(&format!("{ms}ms")) == Ok(duration));
     }
 }
 
 fn image(text: &str) {
     let app = json!({ "id": "/a", "container": { "docker": { "image": text } } });
-    if api::definition::check(app.as_object().expect("an object")).is_err() {
+    if wire::definition::check(app.as_object().expect("an object")).is_err() {
         return;
     }
     // By what Docker asks for: what policies allow is judged by the registry.

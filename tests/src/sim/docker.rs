@@ -15,7 +15,7 @@
 //! | `missing:…` | is never there: the image cannot be pulled |
 
 use super::rng::Rng;
-use cluster::agent::Maker;
+use agent_core::Maker;
 use cluster::{InstanceId, NodeId, Protocol, Resources};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -8,10 +8,9 @@ use super::docker::{Container, Daemon, Luck, Phase, Request, Trouble};
 use super::world::{Event, World};
 use crate::check::{Did, Fact};
 use crate::mutants::{self, Mutant};
-use cluster::agent::{
-    Assignment, Container as Known, Done, Exit, Input, Keeping, Listed, Listing, Maker, Outcome, Output, Probe,
-};
+use agent_core::{Container as Known, Done, Exit, Input, Keeping, Listed, Listing, Maker, Outcome, Output, Probe};
 use cluster::{Evidence, HealthAnswer, InstanceId, LogLine, ReadinessResponse, Stream};
+use model::protocol::Assignment;
 use std::sync::Arc;
 
 /// Something on its way to an engine or an instance.

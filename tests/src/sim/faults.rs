@@ -175,7 +175,7 @@ impl Options {
             renames,
             forgets,
             strangers: rng.chance(300),
-            frame_bytes: *rng.pick(&[1 << 15, api::link::MAX_FRAME_BYTES]),
+            frame_bytes: *rng.pick(&[1 << 15, link::MAX_FRAME_BYTES]),
             first_level: LEVEL,
             life: Life::SHORT,
         }

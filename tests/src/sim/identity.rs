@@ -6,9 +6,9 @@ use super::nodes::NodeSeat;
 use super::world::{Event, Undo, World};
 use crate::check::Fact;
 use crate::mutants::{self, Mutant};
-use cluster::agent::Maker;
-use cluster::catalog::{Service, Wish, Writer};
+use agent_core::Maker;
 use cluster::{ClusterId, Command, CordonTerms, InstanceId, NodeId, Principal, Resources};
+use model::catalog::{Service, Wish, Writer};
 use std::collections::BTreeSet;
 
 /// A cluster that is no more: its containers carry our labels, and no instance is theirs.

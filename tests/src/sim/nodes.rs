@@ -6,12 +6,10 @@ use super::network::Place;
 use super::world::{Event, Link, World};
 use crate::check::Fact;
 use crate::mutants::{self, Mutant};
-use cluster::agent::{
-    Agent, Assignment, Call, DETOUR_MS, Dialer, Ended, FromAgent, Input, Maker, Output, PROTOCOL, Pace, Parts, Saved,
-    Seen, Settings, ToAgent,
-};
-use cluster::catalog::Wish;
+use agent_core::{Agent, Call, DETOUR_MS, Dialer, Ended, Input, Maker, Output, Parts, Saved, Settings};
 use cluster::{InstanceId, NodeDescription, NodeId, PortRange, Resources, Timestamp};
+use model::catalog::Wish;
+use model::protocol::{Assignment, FromAgent, PROTOCOL, Pace, Seen, ToAgent};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A machine that runs instances.

@@ -5,8 +5,8 @@ use super::office::Asked;
 use super::world::{Event, World};
 use crate::check::Fact;
 use crate::mutants::{self, Mutant};
-use cluster::agent::{FromAgent, Observation, PROTOCOL, Seen, ToAgent};
 use cluster::{Command, Principal, Timestamp};
+use model::protocol::{FromAgent, Observation, PROTOCOL, Seen, ToAgent};
 use scheduler::member::{Input, Refused, Ticket};
 use scheduler::sessions::{Answer, Effect, Letter, Sent};
 use std::sync::Arc;
@@ -189,7 +189,7 @@ impl World {
 
     fn send_to_agent(&mut self, link: u64, message: ToAgent) {
         if let ToAgent::Assign { assignments, .. } = &message {
-            let bytes = api::link::encode(&message).map_or(usize::MAX, |it| it.len());
+            let bytes = link::encode(&message).map_or(usize::MAX, |it| it.len());
             let what = format!("{} assignments", assignments.len());
             self.see(&Fact::Framed { bytes, bytes_max: self.options.frame_bytes, what: &what });
         }

@@ -15,7 +15,7 @@ use super::trace::Trace;
 use crate::check::{Checks, Fact, Told, Violation};
 use crate::mutants::{self, Mutant};
 use cluster::Command;
-use cluster::agent::{FromAgent, ToAgent};
+use model::protocol::{FromAgent, ToAgent};
 use scheduler::member::{Input, Ticket};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -82,7 +82,7 @@ pub(super) enum Event {
     Full { member: u64, incarnation: u64, ticket: Ticket },
     Agent { node: usize, incarnation: u64 },
     Docker { node: usize, incarnation: u64, errand: Errand, timeout: bool },
-    Told { node: usize, input: cluster::agent::Input },
+    Told { node: usize, input: agent_core::Input },
     Publishes { node: usize, incarnation: u64, revision: u64 },
     Ends { node: usize, name: String, n_starts: u32 },
     User(usize),

@@ -35,8 +35,8 @@ mod events_integration_test {
 
 mod forward_to_leader_integration_test {
     use crate::world::{Answer, World, plain, router, says};
-    use api::control::{Leadership, SubmitError};
     use api::testing::Fake;
+    use control::{Leadership, SubmitError};
     use serde_json::{Value, json};
     use std::net::{SocketAddr, TcpListener};
 
@@ -166,8 +166,8 @@ mod forward_to_leader_integration_test {
 
 mod app_deploy_integration_test {
     use crate::world::{World, plain, router};
-    use api::control::Leadership;
     use api::testing::Fake;
+    use control::Leadership;
 
     #[test]
     fn create_a_simple_app_without_health_checks_via_secondary_proxying() {
@@ -229,8 +229,8 @@ mod info_resource_test {
 
 mod leader_integration_test {
     use crate::world::{World, router, says};
-    use api::control::Leadership;
     use api::testing::Fake;
+    use control::Leadership;
     use serde_json::{Value, json};
 
     #[test]

@@ -35,8 +35,9 @@ mod graceful_task_kill_integration_test {
 
 mod health_check_integration_test {
     use crate::world::{World, app, with};
+    use agent_core::{Checks, Outcome};
     use cluster::Health;
-    use cluster::agent::{Checks, Outcome, Seen};
+    use model::protocol::Seen;
     use serde_json::json;
 
     /// An instance whose check fails so often that it is too often is killed and replaced.

@@ -2,8 +2,8 @@
 
 mod path_id_test {
     use crate::world::{World, plain, with};
-    use cluster::catalog::{Subject, services};
     use cluster::{AppId, IdError, PathId};
+    use model::catalog::{Subject, services};
 
     fn path(text: &str) -> PathId {
         PathId::parse(text).unwrap()
@@ -208,9 +208,9 @@ mod version_info_test {
 
 mod timestamp_test {
     use crate::world::{World, plain};
-    use api::time::{parse, print};
     use cluster::Timestamp;
     use serde_json::Value;
+    use wire::time::{parse, print};
 
     #[test]
     fn ordering_have_the_correct_order() {

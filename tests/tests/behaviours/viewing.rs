@@ -168,7 +168,7 @@ mod queue_resource_test {
         let queue = world.get("/v2/queue?embed=lastUnusedOffers")["queue"].clone();
         let item = &queue[0];
         assert_eq!((&item["app"]["id"], &item["count"]), (&json!("/a"), &json!(23)));
-        assert!(api::time::parse(item["since"].as_str().unwrap()).is_some());
+        assert!(wire::time::parse(item["since"].as_str().unwrap()).is_some());
         let summary = &item["processedOffersSummary"];
         assert_eq!((&summary["processedOffersCount"], &summary["unusedOffersCount"]), (&json!(2), &json!(2)));
         let steps = summary["rejectSummaryLastOffers"].as_array().unwrap();
@@ -387,8 +387,8 @@ mod validation_test {
 
 mod enriched_task_writes_test {
     use crate::world::{World, app, plain};
-    use cluster::agent::Seen;
     use cluster::{Health, Readiness};
+    use model::protocol::Seen;
     use serde_json::json;
 
     #[test]

@@ -6,7 +6,6 @@ use api::testing::Fake;
 use api::{Api, Config};
 use axum::Router;
 use axum::body::{Body, BodyDataStream};
-use cluster::agent::Seen;
 use cluster::{
     AppId, AppSpec, Applied, CheckResult, Command, Condition, DeploymentId, End, EndKind, Expect, Goal, Health,
     Instance, InstanceId, NodeDescription, NodeId, Outcome, PersistentVolume, PortRange, Principal, Readiness,
@@ -15,6 +14,7 @@ use cluster::{
 use futures::StreamExt;
 use http::{HeaderMap, Request};
 use http_body_util::BodyExt;
+use model::protocol::Seen;
 use prometheus::Registry;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -436,7 +436,7 @@ pub(crate) fn with(mut app: Value, fields: impl Into<Value>) -> Value {
 /// An app as the cluster takes it.
 pub(crate) fn spec(app: &Value) -> AppSpec {
     let fields = app.as_object().unwrap();
-    api::from_wire::app(&id(app["id"].as_str().unwrap()), fields, &cluster::Settings::default()).unwrap().0
+    wire::from_wire::app(&id(app["id"].as_str().unwrap()), fields, &cluster::Settings::default()).unwrap().0
 }
 
 /// The same app, whose new instances are asked whether they are ready.

@@ -23,7 +23,7 @@ apps:
 /// The times of its schedule for which a job has run or was to, and how that ended, the first one first.
 fn times(job: &Value) -> Vec<(u64, String)> {
     let runs = job["job"]["runs"].as_array().expect("its runs");
-    let time = |it: &Value| api::time::parse(it["scheduledFor"].as_str().expect("a time")).expect("a time").0;
+    let time = |it: &Value| wire::time::parse(it["scheduledFor"].as_str().expect("a time")).expect("a time").0;
     runs.iter().rev().map(|it| (time(it), it["result"].as_str().unwrap_or_default().to_owned())).collect()
 }
 

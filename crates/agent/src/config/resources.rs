@@ -1,7 +1,7 @@
 //! What a machine is, and what of it is for instances.
 
 use super::{ConfigError, bad};
-use cluster::Resources;
+use model::Resources;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -1,7 +1,7 @@
 //! Dump and restore commands: how they are run, and when they have succeeded.
 
-use cluster::InstanceId;
-use cluster::agent::ExecQuery;
+use model::InstanceId;
+use model::protocol::ExecQuery;
 use std::io::{self, Write};
 
 /// The number of chunks that are buffered between a command and the disk.

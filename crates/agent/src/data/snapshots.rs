@@ -4,9 +4,10 @@
 //! that the snapshot exists: one that cannot be read is broken, not missing.
 
 use super::download;
-use cluster::agent::{DataState, dir_name};
-use cluster::{AppId, DataSnapshot, PathId, SnapshotName, Timestamp};
+use agent_core::dir_name;
 use futures::{StreamExt as _, TryStreamExt as _};
+use model::protocol::DataState;
+use model::{AppId, DataSnapshot, PathId, SnapshotName, Timestamp};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::{GetResultPayload, ObjectStore, ObjectStoreExt as _};

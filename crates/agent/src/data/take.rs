@@ -3,8 +3,8 @@
 use super::command::{self, DumpOutput, Tail, WAITING_MAX};
 use super::{Data, compress, pack};
 use crate::docker::Docker;
-use cluster::agent::{DataState, FromExec, TakeData, ToExec};
-use cluster::{DataSnapshot, InstanceId, Stream, Timestamp};
+use model::protocol::{DataState, FromExec, TakeData, ToExec};
+use model::{DataSnapshot, InstanceId, Stream, Timestamp};
 use std::io;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};

@@ -1,7 +1,7 @@
 //! Volumes that begin with data: they are there when all of it is.
 
 use super::{Dirs, Error, RESERVATIONS, VOLUMES, absent_is_fine, sync_dir, write_synced};
-use cluster::{InstanceId, SnapshotName};
+use model::{InstanceId, SnapshotName};
 use std::fs::{self, DirBuilder};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
@@ -119,7 +119,7 @@ impl Dirs {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cluster::ClusterId;
+    use model::ClusterId;
 
     #[test]
     fn volumes_are_there_when_all_of_their_data_are() {

@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use bollard::auth::DockerCredentials;
-use cluster::{Clear, DOCKER_HUB, registry_of};
+use model::{Clear, DOCKER_HUB, registry_of};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::fmt;

@@ -8,7 +8,7 @@
 //! cleared away; what a crash leaves is cleared away at the next start, and by a reboot.
 
 use super::volumes::{VolumeError, allowed_path, check_below};
-use cluster::{Clear, InstanceId};
+use model::{Clear, InstanceId};
 use rustix::fs::{CWD, FileType, Mode, OFlags, ResolveFlags, fstat, mkdirat, openat2};
 use rustix::io::Errno;
 use rustix::mount::{MountFlags, UnmountFlags, mount, mount_bind_recursive, unmount};
@@ -248,7 +248,7 @@ pub(super) async fn engine_sees_mounts(host: &str) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cluster::ClusterId;
+    use model::ClusterId;
     use std::os::unix::fs::{MetadataExt, symlink};
     use std::sync::atomic::{AtomicBool, Ordering};
     use std::time::{Duration, Instant};

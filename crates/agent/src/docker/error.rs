@@ -1,7 +1,7 @@
 //! The engine's answers that are none, and those that say no.
 
-use api::causes::with_causes;
 use bollard::errors::Error as Bollard;
+use link::causes::with_causes;
 
 /// Why a call of the engine came to nothing.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -5,7 +5,7 @@ use super::output::forward;
 use super::{Docker, Error, READ_DEADLINE};
 use crate::processes;
 use bollard::exec::{CreateExecOptions, ResizeExecOptions, StartExecOptions, StartExecResults};
-use cluster::agent::{ExecQuery, FromExec, TerminalSize, ToExec, is_container_name};
+use model::protocol::{ExecQuery, FromExec, TerminalSize, ToExec, is_container_name};
 use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::mpsc;

@@ -2,8 +2,8 @@
 
 use super::{Docker, Error, LABEL_AGENT, LIST_DEADLINE, WRITE_DEADLINE};
 use bollard::query_parameters::ListContainersOptions;
-use cluster::InstanceId;
-use cluster::catalog::agent_text;
+use model::InstanceId;
+use model::catalog::agent_text;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::time::Instant;

@@ -6,8 +6,8 @@
 
 use super::seen::role;
 use super::spec::LABEL_INSTANCE;
+use agent_core::{Exit, Input, Role};
 use bollard::models::EventMessage;
-use cluster::agent::{Exit, Input, Role};
 use std::collections::HashMap;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -98,8 +98,8 @@ impl Heard {
 mod tests {
     use super::super::spec::{LABEL_CONTAINER, LABEL_POD};
     use super::*;
-    use cluster::{ClusterId, InstanceId};
     use futures::FutureExt;
+    use model::{ClusterId, InstanceId};
 
     fn instance() -> InstanceId {
         InstanceId::derive(ClusterId(1), 1, 1)

@@ -1,9 +1,9 @@
 //! Lists and removes the images that this agent pulled.
 
 use super::{Docker, Error, WRITE_DEADLINE};
+use agent_core::images::NodeImage;
 use bollard::query_parameters::{ListContainersOptions, ListImagesOptions, RemoveImageOptions};
-use cluster::Timestamp;
-use cluster::agent::images::NodeImage;
+use model::Timestamp;
 use std::collections::BTreeSet;
 
 impl Docker {

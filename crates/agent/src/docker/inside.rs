@@ -4,10 +4,10 @@
 use super::names::member_name;
 use super::{Docker, Error, READ_DEADLINE};
 use crate::processes;
+use agent_core::Outcome;
 use bollard::exec::{CreateExecOptions, StartExecResults};
-use cluster::InstanceId;
-use cluster::agent::Outcome;
 use futures::StreamExt;
+use model::InstanceId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

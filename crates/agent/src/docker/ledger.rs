@@ -1,7 +1,7 @@
 //! The record of the images that this agent pulled. Only those are ever removed.
 
-use cluster::Timestamp;
-use cluster::agent::images::Pulled;
+use agent_core::images::Pulled;
+use model::Timestamp;
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};

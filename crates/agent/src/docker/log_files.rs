@@ -3,11 +3,12 @@
 use super::seen::listed;
 use super::spec::LABEL_AGENT;
 use super::{Docker, Error, LIST_DEADLINE, READ_DEADLINE};
+use agent_core::Role;
 use bollard::models::ContainerStateStatusEnum;
 use bollard::query_parameters::{InspectContainerOptions, ListContainersOptions};
-use cluster::AppId;
-use cluster::agent::{LogSource, Role};
-use cluster::catalog::agent_text;
+use model::AppId;
+use model::catalog::agent_text;
+use model::protocol::LogSource;
 use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
 

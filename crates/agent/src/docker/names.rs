@@ -4,7 +4,7 @@
 //! holds the network, and the others append their own names. Earlier releases used the instance id alone. Labels decide
 //! which instance a container belongs to; a name only finds it quickly and makes creating it idempotent.
 
-use cluster::{AppId, InstanceId};
+use model::{AppId, InstanceId};
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -58,7 +58,7 @@ impl Names {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cluster::ClusterId;
+    use model::ClusterId;
 
     #[test]
     fn a_name_starts_with_the_app_and_ends_with_the_instance() {

@@ -6,9 +6,9 @@
 use bollard::container::LogOutput;
 use bollard::errors::Error as Bollard;
 use bytes::Bytes;
-use cluster::Stream;
-use cluster::agent::FromExec;
 use futures::StreamExt;
+use model::Stream;
+use model::protocol::FromExec;
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::Duration;

@@ -1,5 +1,5 @@
 //! An instance's containers, together: looked at, ended and removed. An app has one, a pod one for its network and those
-//! that the user named; what they are together [`cluster::agent::fold`] says.
+//! that the user named; what they are together [`agent_core::fold`] says.
 //!
 //! Which containers are an instance's, their labels say. They are looked for by the names that they were given, because
 //! that is quick; what is not found so is looked for by its labels before it is called gone, and what has the name
@@ -8,12 +8,12 @@
 use super::names::member_name;
 use super::spec::{LABEL_GRACE, LABEL_INSTANCE, LABEL_RESERVATION};
 use super::{Docker, Error, LIST_DEADLINE, READ_DEADLINE, STOP_MARGIN, WRITE_DEADLINE, inspected};
+use agent_core::{Container, Done, Part, Role, fold};
 use bollard::models::ContainerSummary;
 use bollard::query_parameters::{
     InspectContainerOptions, KillContainerOptions, ListContainersOptions, RemoveContainerOptions, StopContainerOptions,
 };
-use cluster::InstanceId;
-use cluster::agent::{Container, Done, Part, Role, fold};
+use model::InstanceId;
 use std::collections::HashMap;
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,10 +1,10 @@
 //! Resolves an image's tag to a digest through the Docker daemon, so that all instances of a version run the same image.
 
 use super::{Docker, Error, READ_DEADLINE, auth};
+use agent_core::images::repository_of;
 use bollard::errors::Error as Bollard;
-use cluster::agent::ImageAnswer;
-use cluster::agent::images::repository_of;
-use cluster::{Clear, registry_of};
+use model::protocol::ImageAnswer;
+use model::{Clear, registry_of};
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};

@@ -1,11 +1,11 @@
 //! What an instance that ended left behind on the engine: how its containers ended, and the last lines that they wrote.
 
 use super::{Docker, Error, READ_DEADLINE};
+use agent_core::{Container, Exit, Role, fold};
 use bollard::container::LogOutput;
 use bollard::query_parameters::LogsOptions;
-use cluster::agent::{Container, Exit, Role, fold};
-use cluster::{InstanceId, LogLine, Stream};
 use futures::StreamExt;
+use model::{InstanceId, LogLine, Stream};
 use std::collections::VecDeque;
 use std::path::PathBuf;
 

@@ -2,8 +2,8 @@
 
 use super::heard::Heard;
 use super::seen::{inspected, listed};
+use agent_core::{Container, Input, Listed, fold, fold_list};
 use bollard::models::{ContainerInspectResponse, ContainerSummary, EventMessage};
-use cluster::agent::{Container, Input, Listed, fold, fold_list};
 
 /// The containers in an answer to `GET /containers/json`; nothing where it is none.
 pub fn list(answer: &[u8]) -> Option<Vec<Listed>> {

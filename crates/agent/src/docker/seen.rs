@@ -1,11 +1,11 @@
 //! What the engine shows of a container, in the agent's words.
 
 use super::spec::{LABEL_AGENT, LABEL_APP, LABEL_CONTAINER, LABEL_FOOTPRINT, LABEL_INSTANCE, LABEL_NODE, LABEL_POD};
+use agent_core::{Container, Exit, Maker, Part, Role};
 use bollard::models::{
     ContainerInspectResponse, ContainerStateStatusEnum, ContainerSummary, ContainerSummaryStateEnum, EndpointSettings,
 };
-use cluster::InstanceId;
-use cluster::agent::{Container, Exit, Maker, Part, Role};
+use model::InstanceId;
 use std::collections::HashMap;
 
 /// A container of the engine's list; nothing if it is not an instance's. How it ended the list does not say.

@@ -9,15 +9,13 @@ use super::names::member_name;
 use super::pause;
 use super::volumes::{self, Mounted, VolumeError};
 use crate::dirs::Dirs;
+use agent_core::{SANDBOX, mount_point};
 use bollard::models::{
     ContainerCreateBody, DeviceMapping, HealthConfig, HostConfig, HostConfigLogConfig, PortBinding, ResourcesUlimits,
 };
-use cluster::agent::{
-    Assignment, PIDS_MAX, ParameterError, SANDBOX, bytes, check_parameter, device, mount_point, publish, task_id,
-    ulimit,
-};
-use cluster::catalog::agent_text;
-use cluster::{
+use model::catalog::agent_text;
+use model::protocol::{Assignment, PIDS_MAX, ParameterError, bytes, check_parameter, device, publish, task_id, ulimit};
+use model::{
     AppSpec, Clear, ClusterId, Fetch, Grants, HostVolume, Network, NodeId, Pod, PodCommand, PodContainer, Protocol,
     Resources, RunSpec, Volume,
 };
@@ -36,7 +34,7 @@ pub const LABEL_APP: &str = "ekiden.app";
 pub const LABEL_INSTANCE: &str = "ekiden.instance";
 /// Label: the app's version the instance was launched for.
 pub const LABEL_VERSION: &str = "ekiden.version";
-/// Label: what the instance takes of its node, a [`cluster::Footprint`] as JSON, for an agent that has lost its memory.
+/// Label: what the instance takes of its node, a [`model::Footprint`] as JSON, for an agent that has lost its memory.
 pub(super) const LABEL_FOOTPRINT: &str = "ekiden.footprint";
 /// Label of the container that holds a pod's network: the names of the pod's others.
 pub const LABEL_POD: &str = "ekiden.pod";
@@ -377,13 +375,13 @@ fn mounts(assignment: &Assignment, run: &RunSpec, place: &Place) -> Result<Mount
             Volume::Host(it) if !it.host_path.starts_with('/') && !run.fetch.is_empty() => {
                 let inside = mount_point(&it.container_path).ok_or_else(|| VolumeError::inside(&it.container_path))?;
                 let fetched = in_sandbox(assignment, &place.dirs, &it.host_path)?;
-                mounted.bind(&fetched, &inside, it.mode == cluster::VolumeMode::Ro);
+                mounted.bind(&fetched, &inside, it.mode == model::VolumeMode::Ro);
                 continue;
             }
             Volume::Host(it) => {
                 let at = place.places.path_of(assignment.instance, "", mounted.wanted.len());
                 let inside = mount_point(&it.container_path).ok_or_else(|| VolumeError::inside(&it.container_path))?;
-                mounted.host(&it.host_path, at, &inside, it.mode == cluster::VolumeMode::Ro)?;
+                mounted.host(&it.host_path, at, &inside, it.mode == model::VolumeMode::Ro)?;
                 continue;
             }
             Volume::Secret(it) => {
@@ -399,7 +397,7 @@ fn mounts(assignment: &Assignment, run: &RunSpec, place: &Place) -> Result<Mount
         };
         let reservation = assignment.reservation.ok_or(SpecError::NoReservation)?;
         let inside = mount_point(path).ok_or_else(|| VolumeError::inside(path))?;
-        mounted.bind(&place.dirs.volume(reservation, kept), &inside, mode == cluster::VolumeMode::Ro);
+        mounted.bind(&place.dirs.volume(reservation, kept), &inside, mode == model::VolumeMode::Ro);
     }
     Ok(mounted)
 }
@@ -689,7 +687,7 @@ fn variable_name(label: &str) -> String {
     name
 }
 
-/// Sets one allowed parameter, whose value was checked. Every name of [`cluster::agent::PARAMETERS`] has its arm.
+/// Sets one allowed parameter, whose value was checked. Every name of [`model::protocol::PARAMETERS`] has its arm.
 fn set_parameter(body: &mut ContainerCreateBody, key: &str, value: &str) {
     let text = || Some(value.to_owned());
     let yes = Some(value == "true");

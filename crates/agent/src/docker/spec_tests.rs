@@ -1,9 +1,9 @@
 //! Whole container configurations, as they go to the engine.
 
 use super::*;
-use cluster::agent::PARAMETERS;
-use cluster::testing;
-use cluster::{
+use model::protocol::PARAMETERS;
+use model::testing;
+use model::{
     ExternalVolume, HostVolume, InstanceId, Mount, PersistentVolume, PodVolume, PortSpec, Resources, VolumeMode,
     WantedHostPort,
 };
@@ -148,7 +148,7 @@ fn check(what: &str, edit: impl FnOnce(&mut AppSpec), ports: &[u16], expect: &[(
 fn a_container_tells_whoever_finds_it_what_it_takes() {
     let mut spec = spec();
     spec.run.ports = vec![port(53, Protocol::Udp, None)];
-    let expect = cluster::Footprint { resources: spec.run.resources, ports: vec![(31_007, Protocol::Udp)] };
+    let expect = model::Footprint { resources: spec.run.resources, ports: vec![(31_007, Protocol::Udp)] };
     let labels = made(spec, &[31_007]).unwrap()["Labels"].take();
     assert_eq!(
         labels["ekiden.footprint"],

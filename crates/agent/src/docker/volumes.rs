@@ -4,11 +4,11 @@
 //! still when it is mounted, `bound.rs` sees to.
 
 use super::bound::Wanted;
+use agent_core::mount_point;
 use bollard::models::{
     HostConfig, Mount, MountType, MountVolumeOptions, MountVolumeOptionsDriverConfig as DriverConfig,
 };
-use cluster::agent::mount_point;
-use cluster::{Clear, ExternalVolume, VolumeMode};
+use model::{Clear, ExternalVolume, VolumeMode};
 use std::path::{Component, Path, PathBuf};
 
 /// Never mounted, whatever is allowed: who writes there owns the node.

@@ -3,7 +3,7 @@
 //! A proxy is asked for a tunnel to an IP address, never to a name. Otherwise it would resolve the name again and could
 //! reach an address that the rules forbid.
 
-use api::outbound::{Proxies, Proxy, Stream};
+use http_client::{Proxies, Proxy, Stream};
 use hyper::Uri;
 use hyper_util::rt::TokioIo;
 use std::net::SocketAddr;

@@ -1,6 +1,6 @@
 //! What may be fetched, from where, and what it is called then: pure.
 
-use cluster::Fetch;
+use model::Fetch;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::{Component, Path, PathBuf};
 use std::time::Duration;

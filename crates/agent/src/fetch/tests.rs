@@ -1,8 +1,8 @@
 //! Whole fetches from servers made up here, and archives that want out.
 
 use super::*;
-use api::outbound::testing::{MockProxy, proxies};
-use cluster::ClusterId;
+use http_client::testing::{MockProxy, proxies};
+use model::ClusterId;
 use std::io::Seek;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};

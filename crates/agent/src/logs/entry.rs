@@ -1,6 +1,6 @@
 //! One entry of a `json-file` log.
 
-use cluster::Stream;
+use model::Stream;
 use serde::Deserialize;
 use std::borrow::Cow;
 

@@ -2,8 +2,8 @@
 
 use super::shelf::{is_about, is_of};
 use crate::capture::{Capture, Captures, Read};
-use cluster::Stream;
-use cluster::agent::{LogFrom, LogLines, LogPlace, LogQuery, LogSkipped, LogSource, LoggedLine};
+use model::Stream;
+use model::protocol::{LogFrom, LogLines, LogPlace, LogQuery, LogSkipped, LogSource, LoggedLine};
 
 /// The `inode` of a position in a capture, which distinguishes it from a position in a log file.
 const CAPTURE: u64 = u64::MAX;
@@ -86,7 +86,7 @@ fn chunk(capture: &Capture, stream: Stream, bytes: Vec<u8>, offset: u64, last: b
 mod tests {
     use super::*;
     use crate::capture::tests::capture;
-    use cluster::AppId;
+    use model::AppId;
     use std::sync::Arc;
 
     fn query() -> LogQuery {

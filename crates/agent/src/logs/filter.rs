@@ -1,8 +1,8 @@
 //! Which lines are wanted.
 
 use super::pieces::Whole;
-use cluster::Stream;
-use cluster::pattern::Search;
+use model::Stream;
+use model::pattern::Search;
 
 /// How far lines may be out of the order of time in one log: those of two streams, and long ones, which bear the time at
 /// which they began. Beyond that nothing is looked for before `since` or behind `until`.

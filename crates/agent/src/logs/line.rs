@@ -1,6 +1,6 @@
 //! What a reader hands out.
 
-use cluster::Stream;
+use model::Stream;
 
 /// One line that a container wrote, whole but for what is said at its end.
 #[derive(Clone, Debug, PartialEq, Eq)]

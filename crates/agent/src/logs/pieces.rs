@@ -9,7 +9,7 @@
 
 use super::entry::Entry;
 use super::files::Place;
-use cluster::Stream;
+use model::Stream;
 
 /// How long a piece is that is not the last. It can be longer in the file: what is no UTF-8 becomes three bytes.
 pub(super) const PIECE_LEN: usize = 16 * 1024;

@@ -10,8 +10,8 @@
 use crate::config::EvidenceConfig;
 use crate::docker::{Docker, LogFile};
 use crate::hands::Hands;
-use cluster::agent::{LogQuery, LogSource};
-use cluster::{AppId, PathId};
+use model::protocol::{LogQuery, LogSource};
+use model::{AppId, PathId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, DirBuilder};
 use std::io::{self, Read, Seek, SeekFrom};

@@ -10,8 +10,8 @@ mod shelf;
 
 use super::line::Line;
 use super::*;
-use cluster::Stream;
 use engine::Engine;
+use model::Stream;
 
 /// More than any of these logs has.
 const ALL: Limits = Limits { n_lines: usize::MAX, n_bytes: u64::MAX };

@@ -7,8 +7,8 @@
 
 use super::listeners::{self, Listener};
 use crate::docker::Docker;
-use cluster::InstanceId;
-use cluster::agent::Outcome;
+use agent_core::Outcome;
+use model::InstanceId;
 use std::io::ErrorKind;
 use std::time::Duration;
 use tokio::io::AsyncReadExt;

@@ -3,7 +3,7 @@
 //! Which files those are follows from its first process and from where the groups are mounted; what is not there is said
 //! once, and never made up. A read costs some ten microseconds.
 
-use cluster::agent::Usage;
+use model::protocol::Usage;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read as _};

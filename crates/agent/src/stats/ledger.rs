@@ -5,8 +5,9 @@
 
 use super::groups::{Container, Reading};
 use super::series::Series;
-use cluster::agent::{InstanceUse, MEASUREMENTS_KEPT, Runs, StatsQuery, Usage};
-use cluster::{AppId, InstanceId};
+use agent_core::Runs;
+use model::protocol::{InstanceUse, MEASUREMENTS_KEPT, StatsQuery, Usage};
+use model::{AppId, InstanceId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};

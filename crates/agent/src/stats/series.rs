@@ -5,8 +5,8 @@
 //! needs, and they go on when one instance takes another's place. A counter goes on as well: it never falls, but when the
 //! agent starts anew. `GET /v3/stats` says who has which slot.
 
-use cluster::AppId;
-use cluster::agent::Usage;
+use model::AppId;
+use model::protocol::Usage;
 use prometheus::core::Collector;
 use prometheus::{CounterVec, GaugeVec, IntCounterVec, IntGaugeVec, Opts, Registry};
 

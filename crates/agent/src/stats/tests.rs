@@ -3,8 +3,9 @@
 use super::groups::{Container, Hierarchies, Reading};
 use super::ledger::Ledger;
 use super::series::Series;
-use cluster::agent::{InstanceUse, MEASUREMENTS_KEPT, Runs, StatsQuery, Usage};
-use cluster::{AppId, ClusterId, InstanceId};
+use agent_core::Runs;
+use model::protocol::{InstanceUse, MEASUREMENTS_KEPT, StatsQuery, Usage};
+use model::{AppId, ClusterId, InstanceId};
 use prometheus::{Registry, TextEncoder};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

@@ -2,13 +2,13 @@
 
 use agent::config::DockerArgs;
 use agent::{Args, LABEL_CLUSTER};
-use api::link::{Greeting, Link};
-use cluster::agent::{Assignment, FromAgent, Observation, Seen, ToAgent};
-use cluster::testing;
-use cluster::{
+use identity::{Authority, Identity, Role, Subject};
+use link::{Greeting, Link};
+use model::protocol::{Assignment, FromAgent, Observation, Seen, ToAgent};
+use model::testing;
+use model::{
     AppSpec, ClusterId, Health, HealthCheck, HealthKind, InstanceId, NodeId, Resources, Timestamp, Unreachable,
 };
-use identity::{Authority, Identity, Role, Subject};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::TcpListener as StdListener;
 use std::path::{Path, PathBuf};
@@ -102,7 +102,7 @@ pub(crate) struct Book {
     pub(crate) degraded: Option<String>,
     pub(crate) destroyed: BTreeSet<InstanceId>,
     pub(crate) connections: u32,
-    pub(crate) strangers: Vec<cluster::Stranger>,
+    pub(crate) strangers: Vec<model::Stranger>,
 }
 
 /// What is told next: assignments, and reservations to destroy.
@@ -183,7 +183,7 @@ impl Scheduler {
         self.seen(instance) == Some(Seen::Removed)
     }
 
-    pub(crate) async fn ended(&self, instance: InstanceId) -> cluster::End {
+    pub(crate) async fn ended(&self, instance: InstanceId) -> model::End {
         wait_for("an end", || matches!(self.seen(instance), Some(Seen::Ended(_)))).await;
         let Some(Seen::Ended(end)) = self.seen(instance) else { unreachable!() };
         end

@@ -3,8 +3,8 @@
 use crate::common::{Running, Scheduler, WEB, app, check, docker_is_here, wait_for};
 use agent::ConsulConfig;
 use agent::consul::{Consul, Registry};
-use cluster::catalog::Service;
-use cluster::{CheckPort, Health, HealthKind};
+use model::catalog::Service;
+use model::{CheckPort, Health, HealthKind};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};

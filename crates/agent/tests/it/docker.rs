@@ -1,8 +1,8 @@
 //! The agent on a real Docker engine.
 
 use crate::common::{Running, Scheduler, WEB, app, check, container_of, docker, docker_is_here, free_port, wait_for};
-use cluster::agent::{Assignment, Seen};
-use cluster::{CheckPort, EndKind, Health, HealthKind};
+use model::protocol::{Assignment, Seen};
+use model::{CheckPort, EndKind, Health, HealthKind};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -70,10 +70,10 @@ async fn ends_are_told_apart() {
     missing.run.image = "ekiden-no-such-image:1".into();
     let taken = std::net::TcpListener::bind(("0.0.0.0", free_port())).unwrap();
     let mut bad_volume = app("true");
-    bad_volume.run.volumes = vec![cluster::Volume::Host(cluster::HostVolume {
+    bad_volume.run.volumes = vec![model::Volume::Host(model::HostVolume {
         container_path: "/data".into(),
         host_path: "/etc".into(),
-        mode: cluster::VolumeMode::Ro,
+        mode: model::VolumeMode::Ro,
     })];
     let mut no_program = app("unused");
     no_program.run.cmd = None;
@@ -344,13 +344,13 @@ async fn options_of_docker_arrive_where_the_operator_allows_them() {
     ]));
     let denied = scheduler.launch(with(&[("cap-add", "SYS_ADMIN")]));
     let mut on_host = with(&[]);
-    on_host.run.network = cluster::Network::Host;
+    on_host.run.network = model::Network::Host;
     let on_host = scheduler.launch(on_host);
     scheduler.assign(&[plain.clone(), set.clone(), denied.clone(), on_host.clone()]);
     for it in [&plain, &set] {
         wait_for("start", || scheduler.is_running(it.instance)).await;
     }
-    let inspect = |what: &str, instance: cluster::InstanceId| {
+    let inspect = |what: &str, instance: model::InstanceId| {
         docker(&["inspect", "--format", what, &container_of(instance)]).1.trim().to_owned()
     };
     let (_, own) = docker(&["info", "--format", "{{.LoggingDriver}}"]);

@@ -1,7 +1,7 @@
 //! What instances leave behind, on a real Docker engine: kept before their containers go.
 
 use crate::common::{Running, Scheduler, WEB, app, check, docker_is_here, wait_for};
-use cluster::{CheckPort, Evidence, Health, HealthKind, InstanceId};
+use model::{CheckPort, Evidence, Health, HealthKind, InstanceId};
 use serde_json::Value;
 use std::path::Path;
 use std::sync::Arc;
@@ -66,13 +66,13 @@ async fn who_is_stopped_leaves_the_answer_of_its_health_check() {
     let _agent = Running::new(scheduler.args(dir.path()));
     let mut sick = app(WEB);
     let kind = HealthKind::Http { path: "/none".into(), port: CheckPort::Index(0), ignore_1xx: false, tls: false };
-    sick.policy.health_checks = vec![cluster::HealthCheck { grace_ms: 0, interval_ms: 100, ..check(kind) }];
+    sick.policy.health_checks = vec![model::HealthCheck { grace_ms: 0, interval_ms: 100, ..check(kind) }];
     let sick = scheduler.launch(sick);
     scheduler.assign(std::slice::from_ref(&sick));
     wait_for("an answer that is none", || {
         let book = scheduler.book.lock().unwrap();
-        let says_404 = |it: &cluster::CheckResult| it.last_failure_cause.as_ref().is_some_and(|it| it.contains("404"));
-        matches!(book.seen.get(&sick.instance), Some(cluster::agent::Seen::Running { checks, .. })
+        let says_404 = |it: &model::CheckResult| it.last_failure_cause.as_ref().is_some_and(|it| it.contains("404"));
+        matches!(book.seen.get(&sick.instance), Some(model::protocol::Seen::Running { checks, .. })
             if checks.iter().any(says_404))
     })
     .await;

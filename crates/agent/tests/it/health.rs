@@ -1,8 +1,8 @@
 //! TCP health checks against real containers, on every kind of network.
 
 use crate::common::{Running, Scheduler, app, check, docker, docker_is_here, wait_for};
-use cluster::agent::{Assignment, Seen};
-use cluster::{AppSpec, CheckPort, Health, HealthCheck, HealthKind, Network, PodCommand};
+use model::protocol::{Assignment, Seen};
+use model::{AppSpec, CheckPort, Health, HealthCheck, HealthKind, Network, PodCommand};
 use std::collections::BTreeMap;
 
 /// An app, or a pod, that runs `command` and has a TCP check on its first port. Failures count but never kill it.

@@ -1,13 +1,13 @@
 //! The agent on an engine made up here, which lies, stumbles and forgets.
 
 use crate::common::{Running, Scheduler, app, container_of, wait_for};
-use cluster::EndKind;
-use cluster::agent::Seen;
 use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response};
 use hyper_util::rt::TokioIo;
+use model::EndKind;
+use model::protocol::Seen;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

@@ -2,10 +2,10 @@
 
 use crate::common::{Running, Scheduler, docker_is_here, identity};
 use agent::Args;
-use api::link::{Greeting, Link};
-use cluster::agent::{FromAgent, ToAgent};
-use cluster::{NodeId, Timestamp};
 use identity::Role;
+use link::{Greeting, Link};
+use model::protocol::{FromAgent, ToAgent};
+use model::{NodeId, Timestamp};
 use tokio::net::TcpListener;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,8 +1,8 @@
 //! Pods and networks on a real Docker engine.
 
 use crate::common::{IMAGE, Running, Scheduler, app, check, container_of, docker, docker_is_here, wait_for};
-use cluster::agent::Seen;
-use cluster::{
+use model::protocol::Seen;
+use model::{
     AppSpec, CheckPort, EndKind, Health, HealthKind, Mount, Network, Pod, PodCommand, PodContainer, PodVolume,
     Protocol, ReadinessCheck, Resources, WantedHostPort,
 };
@@ -41,7 +41,7 @@ pub(crate) fn pod() -> AppSpec {
     spec.run.pod = Some(Pod { containers: vec![container("web", web, 1), container("side", side, 0)], volumes });
     let http = HealthKind::Http { path: "/ok".into(), port: CheckPort::Index(0), ignore_1xx: false, tls: false };
     let command = HealthKind::Command { value: "test $WHO = side".into() };
-    spec.policy.health_checks = vec![check(http), cluster::HealthCheck { container: "side".into(), ..check(command) }];
+    spec.policy.health_checks = vec![check(http), model::HealthCheck { container: "side".into(), ..check(command) }];
     spec
 }
 
@@ -261,7 +261,7 @@ async fn an_instance_is_asked_until_it_is_ready() {
     scheduler.assign(std::slice::from_ref(&it));
     let readiness = || match scheduler.seen(it.instance) {
         Some(Seen::Running { readiness, .. }) => readiness,
-        _ => cluster::Readiness::default(),
+        _ => model::Readiness::default(),
     };
     wait_for("an answer that is not yet the one", || readiness().response.is_some_and(|it| it.status == 404)).await;
     assert!(!readiness().ready);
@@ -322,7 +322,7 @@ async fn an_instance_is_asked_by_its_ipv6_address_where_its_network_gives_one() 
     let mut spec = app("mkdir -p /tmp/www; echo fine > /tmp/www/ok; exec httpd -f -p [::]:8080 -h /tmp/www");
     spec.run.network = Network::Container { name: name.clone(), labels: BTreeMap::new() };
     let kind = HealthKind::Http { path: "/ok".into(), port: CheckPort::Index(0), ignore_1xx: false, tls: false };
-    spec.policy.health_checks = vec![cluster::HealthCheck { ipv6: true, ..check(kind) }];
+    spec.policy.health_checks = vec![model::HealthCheck { ipv6: true, ..check(kind) }];
     let it = scheduler.launch(spec);
     scheduler.assign(std::slice::from_ref(&it));
     wait_for("health", || scheduler.health(it.instance) == Some(Health::Healthy)).await;

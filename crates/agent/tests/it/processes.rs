@@ -1,8 +1,8 @@
 //! What the agent has done inside of containers, and who answers it, on a real Docker engine.
 
 use crate::common::{Running, Scheduler, app, cache, check, container_of, docker, docker_is_here, wait_for};
-use cluster::agent::{Assignment, Seen};
-use cluster::{AppSpec, Health, HealthCheck, HealthKind, Network, ReadinessCheck};
+use model::protocol::{Assignment, Seen};
+use model::{AppSpec, Health, HealthCheck, HealthKind, Network, ReadinessCheck};
 use std::process::Command;
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -65,7 +65,7 @@ async fn a_command_that_exceeds_its_time_is_gone_with_all_its_children() {
     for it in &launched {
         let mut spec = checked("true");
         spec.policy.health_checks.clear();
-        let policy = cluster::Timestamp(it.policy.0 + 1);
+        let policy = model::Timestamp(it.policy.0 + 1);
         scheduler.assign(&[Assignment { policy, spec: Some(Arc::new(spec)), ..it.clone() }]);
     }
     for it in &launched {

@@ -1,8 +1,8 @@
 //! What is mounted into containers, on a real Docker engine: volumes that stay, sandboxes, and what is fetched.
 
 use crate::common::{Running, Scheduler, app, container_of, docker, docker_is_here, wait_for};
-use cluster::agent::{Assignment, Seen};
-use cluster::{AppSpec, EndKind, ExternalVolume, Fetch, InstanceId, PersistentVolume, Volume, VolumeMode};
+use model::protocol::{Assignment, Seen};
+use model::{AppSpec, EndKind, ExternalVolume, Fetch, InstanceId, PersistentVolume, Volume, VolumeMode};
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex};
@@ -53,7 +53,7 @@ async fn host_volumes_are_the_directories_that_were_checked_and_leave_nothing() 
     let mounting = |cmd: &str, name: &str, mode| {
         let mut spec = app(cmd);
         let host_path = node.join("allowed").join(name).display().to_string();
-        spec.run.volumes = vec![Volume::Host(cluster::HostVolume { container_path: "/data".into(), host_path, mode })];
+        spec.run.volumes = vec![Volume::Host(model::HostVolume { container_path: "/data".into(), host_path, mode })];
         scheduler.launch(spec)
     };
     let writer = mounting("echo mine > /data/g; exec sleep 1000", "data", VolumeMode::Rw);

@@ -2,10 +2,10 @@
 //! no room.
 
 use super::Limits;
-use crate::control::Channel;
 use crate::panics::contain;
 use axum::body::Body;
 use bytes::Bytes;
+use control::Channel;
 use hyper::body::{Frame, Incoming, SizeHint};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

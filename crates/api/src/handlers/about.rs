@@ -1,15 +1,15 @@
 //! What the server tells of its own API: `/help`, OpenAPI, JSON schemas, and the way there from `/`.
 
-use crate::codes::Code;
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::{Error, Missing, json, json_text};
 use crate::openapi;
 use crate::request::Request;
 use crate::ui;
 use axum::body::Body;
 use axum::response::Response;
+use control::ControlPlane;
 use http::{HeaderValue, StatusCode, header};
+use wire::codes::Code;
 
 /// `GET /help`
 pub(crate) fn help() -> Response {

@@ -3,15 +3,15 @@
 use super::selector::Selector;
 use super::{app_of, ok};
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::Error;
 use crate::request::{Query, Request};
-use crate::to_wire::{Embed, app_info};
-use crate::to_wire::{Piece, separated};
-use crate::v2;
 use axum::response::Response;
 use cluster::{App, State};
+use control::ControlPlane;
 use std::sync::Arc;
+use wire::to_wire::{Embed, app_info};
+use wire::to_wire::{Piece, separated};
+use wire::v2;
 
 /// `GET /v2/apps?cmd=&id=&label=&embed=`
 pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {

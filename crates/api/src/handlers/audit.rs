@@ -3,15 +3,15 @@
 use super::logs::moment_ns;
 use super::ok;
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::Error;
 use crate::request::Request;
-use crate::{time, v3};
 use axum::response::Response;
 use cluster::Timestamp;
+use control::ControlPlane;
 use futures::future::join_all;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use std::fmt::Write as _;
+use wire::{time, v3};
 
 /// No more are told at once, of each member.
 const TAIL_MAX: usize = 1_000;

@@ -2,12 +2,12 @@
 
 use super::ok;
 use crate::context::Api;
-use crate::control::{ControlPlane, SubmitError};
 use crate::error::Error;
 use crate::request::Request;
-use crate::v3;
 use axum::response::Response;
 use cluster::{Command, NodeId, Rejected};
+use control::{ControlPlane, SubmitError};
+use wire::v3;
 
 /// `POST /v3/breaker/force?node=`: silent nodes are lost indeed, those that are named or all; the guard stays for others.
 pub(crate) async fn force<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {

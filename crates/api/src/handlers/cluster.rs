@@ -2,15 +2,16 @@
 
 use super::ok;
 use crate::context::Api;
-use crate::control::{ControlPlane, Freshness, SubmitError};
 use crate::error::{Error, Missing, json};
 use crate::request::Request;
-use crate::{metrics, proxy, to_wire, v2, v3};
+use crate::{metrics, proxy};
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use cluster::{Command, Rejected, Settings};
+use control::{ControlPlane, Freshness, SubmitError};
 use http::{HeaderValue, StatusCode, header};
 use prometheus::proto::MetricFamily;
+use wire::{to_wire, v2, v3};
 
 /// The Marathon whose API this is: clients compare it.
 const MARATHON_VERSION: &str = "1.11.24";

@@ -2,14 +2,14 @@
 
 use super::ok;
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::Error;
 use crate::request::Request;
-use crate::{from_wire, to_wire};
 use axum::response::{IntoResponse as _, Response};
 use cluster::evacuation::evacuate;
 use cluster::{Command, Rejected};
+use control::ControlPlane;
 use http::StatusCode;
+use wire::{from_wire, to_wire};
 
 /// `PUT /v3/nodes/{node}/cordon`
 pub(crate) async fn close<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {

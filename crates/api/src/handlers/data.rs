@@ -2,22 +2,22 @@
 
 use super::{ok, path_of};
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::{Error, json};
-use crate::from_wire::{self, DataWish};
 use crate::request::Request;
-use crate::{to_wire, v3};
 use axum::response::{IntoResponse as _, Response};
-use cluster::agent::{DataAnswer, DataQuery, DataState, TakeData};
 use cluster::{
     App, Command, Condition, DUMP_LABEL, DataSnapshot, Instance, InstanceId, NodeId, SnapshotName, State, Volume,
 };
+use control::ControlPlane;
 use futures::{StreamExt as _, stream};
 use http::StatusCode;
+use model::protocol::{DataAnswer, DataQuery, DataState, TakeData};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
+use wire::from_wire::{self, DataWish};
+use wire::{to_wire, v3};
 
 /// So many agents are asked at once.
 const ASKED_AT_ONCE: usize = 16;

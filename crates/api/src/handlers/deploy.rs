@@ -3,16 +3,16 @@
 use super::updates::{Asked, Kind, define_all};
 use super::{add_deployment, add_location_of, add_warnings, with_shared_services};
 use crate::context::Api;
-use crate::control::{ControlPlane, SubmitError};
 use crate::error::{Error, Missing, json};
-use crate::from_wire::{self, Merge, Warning, Wish, Wishes};
 use crate::request::Request;
-use crate::{time, to_wire, v3};
 use axum::response::Response;
 use cluster::{AppId, Command, DeploymentId, Once, Order, Rejected, State, Sum, Terms, Version};
+use control::{ControlPlane, SubmitError};
 use http::{HeaderValue, StatusCode, header};
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
+use wire::from_wire::{self, Merge, Warning, Wish, Wishes};
+use wire::{time, to_wire, v3};
 
 /// The name that a client gives its request: draft-ietf-httpapi-idempotency-key-header.
 const KEY: &str = "idempotency-key";

@@ -2,15 +2,13 @@
 
 use super::{add_deployment, add_location_of, deployment_result, ok, streamed};
 use crate::context::Api;
-use crate::control::{ControlPlane, SubmitError};
 use crate::error::{Error, Missing, json};
-use crate::from_wire;
 use crate::request::Request;
-use crate::{time, to_wire, v3};
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
 use cluster::{Command, Deployment, DeploymentId, Outcome, Rejected, State};
+use control::{ControlPlane, SubmitError};
 use futures::stream;
 use http::{HeaderValue, StatusCode, header};
 use std::collections::BTreeSet;
@@ -18,6 +16,8 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
+use wire::from_wire;
+use wire::{time, to_wire, v3};
 
 /// So many older ones are listed at once, and at most.
 const LISTED: usize = 100;

@@ -3,16 +3,16 @@
 use super::deploy::{Deployed, answer};
 use super::{ok, path_of, with_shared_services};
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::Error;
-use crate::from_wire::{self, ChangeSize, EnvironmentWish, Problems};
 use crate::request::Request;
-use crate::{to_wire, v3};
 use axum::body::Body;
 use axum::response::Response;
 use cluster::copies::copies;
 use cluster::{AppSpec, Applied, Command, Expect, Order, PathId, Rejected, State, Terms};
+use control::ControlPlane;
 use http::StatusCode;
+use wire::from_wire::{self, ChangeSize, EnvironmentWish, Problems};
+use wire::{to_wire, v3};
 
 /// `GET /v3/environments`
 pub(crate) async fn list<C: ControlPlane>(api: &Api<C>) -> Result<Response, Error> {

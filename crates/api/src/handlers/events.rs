@@ -6,20 +6,20 @@
 
 use super::streamed;
 use crate::context::Api;
-use crate::control::{ControlPlane, EventItem, Freshness, Happened};
 use crate::error::Error;
 use crate::metrics::Counted;
 use crate::readers::Seated;
 use crate::request::Request;
-use crate::time;
 use crate::told::{Frame, Position};
-use crate::v2::EventBody;
 use axum::response::Response;
 use bytes::Bytes;
+use control::{ControlPlane, EventItem, Freshness, Happened};
 use futures::stream::{self, BoxStream, StreamExt};
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use tokio::sync::broadcast::{self, error::RecvError};
+use wire::time;
+use wire::v2::EventBody;
 
 /// A bare line: nothing to any reader, but a sign of life to the network.
 const HEARTBEAT: &[u8] = b"\r\n";

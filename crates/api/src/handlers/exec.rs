@@ -6,27 +6,28 @@
 
 use crate::connection::watch::Watch;
 use crate::context::Api;
-use crate::control::{ControlPlane, Conversation};
 use crate::error::Error;
 use crate::readers::Seated;
 use crate::request::Request;
-use crate::words::word;
-use crate::{to_wire, v3};
 use axum::body::Body;
 use axum::response::Response;
-use cluster::agent::{ExecQuery, FromExec, TerminalSize, ToExec, is_container_name};
-use cluster::{Command, Condition, InstanceId, Principal, Stream, agent::bound_text};
+use cluster::{Command, Condition, InstanceId, Principal, Stream};
+use control::{ControlPlane, Conversation};
 use futures::stream::SplitStream;
 use futures::{SinkExt, StreamExt};
 use http::{HeaderValue, StatusCode, header};
 use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper_util::rt::TokioIo;
+use model::protocol::bound_text;
+use model::protocol::{ExecQuery, FromExec, TerminalSize, ToExec, is_container_name};
 use std::time::Duration;
 use tokio::time::{interval, timeout};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
+use wire::words::word;
+use wire::{to_wire, v3};
 
 /// What runs where no command is named: a comfortable shell, if the image has one.
 const SHELL: [&str; 3] = ["/bin/sh", "-c", "command -v bash >/dev/null 2>&1 && exec bash || exec sh"];

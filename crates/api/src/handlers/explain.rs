@@ -2,12 +2,12 @@
 
 use super::ok;
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::{Error, Missing};
 use crate::request::Request;
-use crate::to_wire;
 use axum::response::Response;
 use cluster::DeploymentId;
+use control::ControlPlane;
+use wire::to_wire;
 
 /// `GET /v3/apps/{id}/explain`: pods are explained as well. What would help is tried, which may take a while.
 pub(crate) async fn app<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {

@@ -3,17 +3,17 @@
 use super::apps::{apps_below, embed_of, list_of};
 use super::{add_location_of, add_warnings, deployment_result, ok, parse_version, path_of, with_shared_services};
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::{Error, Missing};
-use crate::from_wire::{self, GroupChange, Problems, Warning};
 use crate::request::{Query, Request};
-use crate::to_wire::{Embed, GroupEmbed, Tree};
-use crate::{time, to_wire, v2};
 use axum::body::Body;
 use axum::response::Response;
 use cluster::{Applied, Command, Entry, Event, GroupUpdate, PathId, State, Version};
+use control::ControlPlane;
 use http::StatusCode;
 use std::sync::Arc;
+use wire::from_wire::{self, GroupChange, Problems, Warning};
+use wire::to_wire::{Embed, GroupEmbed, Tree};
+use wire::{time, to_wire, v2};
 
 /// `GET /v2/groups/{id}?embed=`
 pub(crate) async fn get<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {

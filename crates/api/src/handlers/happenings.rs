@@ -8,15 +8,14 @@ use super::deployments::{find, id, is_heard_of, report, told};
 use super::logs::moment_ns;
 use super::streamed;
 use crate::context::Api;
-use crate::control::{ControlPlane, EventItem, Happened};
 use crate::error::Error;
 use crate::readers::Seated;
 use crate::request::Request;
 use crate::told::Position;
-use crate::{time, to_wire, v3};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use cluster::{DeploymentId, Event, PathId, Principal, State, Timestamp};
+use control::{ControlPlane, EventItem, Happened};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream, StreamExt};
@@ -26,6 +25,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
+use wire::{time, to_wire, v3};
 
 /// The id of the last event of a deployment: whoever comes back with it has all.
 const END: &str = "end";

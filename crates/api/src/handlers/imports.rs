@@ -2,15 +2,15 @@
 
 use super::{data, ok};
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::{Error, Missing, json};
-use crate::from_wire::{self, ImportRequest};
 use crate::request::Request;
-use crate::{to_wire, v3};
 use axum::response::Response;
-use cluster::agent::{DataQuery, DataState};
 use cluster::{AppId, AppSpec, Command, DataSnapshot, ImportSource, NodeId, RESTORE_LABEL, SnapshotName, VolumeChange};
+use control::ControlPlane;
 use http::StatusCode;
+use model::protocol::{DataQuery, DataState};
+use wire::from_wire::{self, ImportRequest};
+use wire::{to_wire, v3};
 
 /// What each node's store contains, or why it could not be listed.
 type Stores = [(NodeId, Result<Vec<(DataSnapshot, DataState)>, String>)];

@@ -5,15 +5,14 @@
 
 use super::streamed;
 use crate::context::Api;
-use crate::control::{ControlPlane, EventItem};
 use crate::error::Error;
 use crate::readers::Seated;
 use crate::request::Request;
-use crate::{to_wire, v3};
 use axum::response::Response;
 use bytes::Bytes;
 use cluster::status::{self, Word};
 use cluster::{AppId, ClusterId, Deployment, DeploymentId, Event, Moment, NodeId, State, Timestamp};
+use control::{ControlPlane, EventItem};
 use futures::stream::{self, BoxStream, StreamExt};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,6 +20,7 @@ use std::convert::Infallible;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 use tokio::time::{Instant, Interval, interval, sleep, sleep_until, timeout};
+use wire::{to_wire, v3};
 
 /// What happens within is told at once.
 const PACE: Duration = Duration::from_millis(100);

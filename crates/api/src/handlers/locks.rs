@@ -2,16 +2,16 @@
 
 use super::{add_deployment, add_location_of, deployment_of, ok};
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::{Error, Missing, json};
-use crate::from_wire;
 use crate::request::Request;
-use crate::{time, to_wire, v3};
 use axum::body::Body;
 use axum::response::Response;
 use cluster::rollback::GroupRollback;
 use cluster::{AppId, Applied, Command, LockId, PathId, Version};
+use control::ControlPlane;
 use http::StatusCode;
+use wire::from_wire;
+use wire::{time, to_wire, v3};
 
 /// `GET /v3/locks?path=`
 pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {

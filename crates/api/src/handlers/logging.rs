@@ -3,14 +3,14 @@
 use super::ok;
 use crate::context::Api;
 use crate::error::{Error, Missing};
-use crate::from_wire::Problems;
 use crate::logging::{Level, Logging};
 use crate::request::Request;
-use crate::v2;
 use axum::response::Response;
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
+use wire::from_wire::Problems;
+use wire::v2;
 
 /// `GET /logging`
 pub(crate) fn levels<C>(api: &Api<C>) -> Result<Response, Error> {

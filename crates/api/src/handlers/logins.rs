@@ -3,17 +3,18 @@
 use super::ok;
 use super::tokens::{greet, keep, print};
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::{Error, json};
 use crate::login::{Fault, Person, Progress, Provider};
 use crate::request::Request;
-use crate::user::{Known, cookie, new_token, sum_of};
-use crate::{from_wire, v3};
+use crate::user::{Known, cookie, new_token};
 use axum::response::Response;
 use cluster::{Command, Principal, Token, TokenTerms};
+use control::ControlPlane;
+use control::sum_of;
 use http::{StatusCode, header};
 use std::sync::Arc;
 use tokio::sync::OwnedSemaphorePermit;
+use wire::{from_wire, v3};
 
 /// The cookie in which a browser keeps what it has begun.
 const BEGUN: &str = "ekiden-login";

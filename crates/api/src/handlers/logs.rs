@@ -4,24 +4,25 @@
 
 use super::streamed;
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::{Error, Missing};
 use crate::logs::{Line, Merged, Places, Told};
 use crate::readers::Seated;
 use crate::request::Request;
-use crate::{time, to_wire, v3};
 use axum::response::Response;
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use bytes::Bytes;
-use cluster::agent::LogQuery;
-use cluster::{AppId, DeploymentId, InstanceId, PathId, Stream, pattern};
+use cluster::{AppId, DeploymentId, InstanceId, PathId, Stream};
+use control::ControlPlane;
 use futures::stream;
 use http::{HeaderValue, header};
+use model::pattern;
+use model::protocol::LogQuery;
 use std::convert::Infallible;
 use std::fmt::Write as _;
 use std::io::Write as _;
 use std::time::Duration;
+use wire::{time, to_wire, v3};
 
 /// No more last lines are asked for at once.
 const TAIL_MAX: u64 = 10_000;

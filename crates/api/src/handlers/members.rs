@@ -3,14 +3,14 @@
 use super::ok;
 use crate::backups::Backups;
 use crate::context::Api;
-use crate::control::{ControlPlane, Freshness};
 use crate::error::{Error, Missing};
 use crate::request::Request;
-use crate::{time, v3};
 use axum::response::{IntoResponse as _, Response};
 use cluster::Command;
+use control::{ControlPlane, Freshness};
 use futures::future::join_all;
 use http::{HeaderMap, StatusCode};
+use wire::{time, v3};
 
 /// `GET /v3/members?own=`
 pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
@@ -43,7 +43,7 @@ pub(crate) async fn remove<C: ControlPlane>(api: &Api<C>, request: &Request) -> 
 async fn own<C: ControlPlane>(api: &Api<C>) -> v3::Member {
     let leadership = api.control.leadership();
     let state = api.control.member().await;
-    let mib = |bytes: u64| crate::v2::Number((bytes >> 20) as f64);
+    let mib = |bytes: u64| wire::v2::Number((bytes >> 20) as f64);
     let status = match (leadership.leading, &leadership.leader_http) {
         (true, _) => "leading",
         (false, Some(_)) => "following",

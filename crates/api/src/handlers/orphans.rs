@@ -2,19 +2,20 @@
 
 use super::ok;
 use crate::context::Api;
-use crate::control::{ControlPlane, SubmitError};
 use crate::error::{Error, Missing};
+use crate::problem;
 use crate::request::Request;
-use crate::{problem, to_wire, v3};
 use axum::response::{IntoResponse as _, Response};
 use cluster::adoption::{adoptions, foresee};
-use cluster::agent::{OrphanAnswer, Remembered};
 use cluster::{Adoption, AppId, Command, InstanceId, Node, NodeId, Orphan, Rejected, State};
+use control::{ControlPlane, SubmitError};
 use futures::{StreamExt, stream};
 use http::StatusCode;
+use model::protocol::{OrphanAnswer, Remembered};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::timeout;
+use wire::{to_wire, v3};
 
 /// So many agents are asked at once.
 const ASKED_AT_ONCE: usize = 16;

@@ -2,13 +2,13 @@
 
 use super::{ok, path_of};
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::{Error, json};
 use crate::request::Request;
-use crate::{from_wire, to_wire, v3};
 use axum::response::Response;
 use cluster::{Command, PathId};
+use control::ControlPlane;
 use http::StatusCode;
+use wire::{from_wire, to_wire, v3};
 
 /// `GET /v3/perf?app=`
 pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {

@@ -3,13 +3,14 @@
 use super::deploy::Wanted;
 use super::ok;
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::Error;
+use crate::problem;
 use crate::request::Request;
-use crate::{problem, to_wire, v3};
 use axum::response::Response;
 use cluster::foresight::foresee;
 use cluster::{AppId, Command, Order, Principal, Rejected, State};
+use control::ControlPlane;
+use wire::{to_wire, v3};
 
 /// `POST /v3/plan?strict=`: nothing is changed. To foresee a large change takes a while.
 pub(crate) async fn plan<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {

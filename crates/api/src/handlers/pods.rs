@@ -2,17 +2,17 @@
 
 use super::{add_deployment, add_location_of, add_warnings, deployment_of, ok, parse_version, with_shared_services};
 use crate::context::Api;
-use crate::control::{ControlPlane, SubmitError};
 use crate::error::{Error, Missing, json};
-use crate::from_wire::{self, Problems, Warning};
 use crate::request::Request;
-use crate::to_wire::{self, is_listed, parse_task_id};
-use crate::{time, v2};
 use axum::body::Body;
 use axum::response::Response;
 use cluster::{App, AppId, AppSpec, Applied, Command, Event, Expect, Instance, Rejected, State};
+use control::{ControlPlane, SubmitError};
 use http::StatusCode;
 use serde_json::{Map, Value};
+use wire::from_wire::{self, Problems, Warning};
+use wire::to_wire::{self, is_listed, parse_task_id};
+use wire::{time, v2};
 
 /// How often an update is repeated on what others have made of the pod meanwhile.
 const ATTEMPTS: usize = 5;

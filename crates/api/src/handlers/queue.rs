@@ -2,14 +2,14 @@
 
 use super::ok;
 use crate::context::Api;
-use crate::control::{ControlPlane, SubmitError};
 use crate::error::{Error, Missing};
 use crate::request::Request;
-use crate::{to_wire, v2};
 use axum::body::Body;
 use axum::response::Response;
 use cluster::{Command, Rejected, explain};
+use control::{ControlPlane, SubmitError};
 use http::StatusCode;
+use wire::{to_wire, v2};
 
 /// `GET /v2/queue?embed=lastUnusedOffers`
 pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {

@@ -2,14 +2,14 @@
 
 use super::ok;
 use crate::context::Api;
-use crate::control::{ControlPlane, SubmitError};
 use crate::error::Error;
 use crate::request::Request;
-use crate::{from_wire, to_wire, v3};
 use axum::response::{IntoResponse as _, Response};
 use cluster::rebalancing::rebalance;
 use cluster::{Command, InstanceId, Rejected};
+use control::{ControlPlane, SubmitError};
 use http::StatusCode;
+use wire::{from_wire, to_wire, v3};
 
 /// `GET /v3/rebalance`: played on a copy of the cluster, which may take a while.
 pub(crate) async fn foresee<C: ControlPlane>(api: &Api<C>) -> Result<Response, Error> {

@@ -2,14 +2,14 @@
 
 use super::{add_location_of, ok, path_of};
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::{Error, Missing, json};
-use crate::from_wire::{self, Problems};
 use crate::request::Request;
-use crate::{to_wire, v3};
 use axum::response::Response;
 use cluster::{Command, PathId, State, Timestamp};
+use control::ControlPlane;
 use http::StatusCode;
+use wire::from_wire::{self, Problems};
+use wire::{to_wire, v3};
 
 /// So many days are looked at where nobody says it, and at most.
 const DAYS: u32 = 30;

@@ -2,15 +2,15 @@
 
 use super::{add_deployment, add_location_of, ok, path_of};
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::{Error, json};
-use crate::from_wire::{self, Setting};
 use crate::request::Request;
-use crate::{to_wire, v3};
 use axum::body::Body;
 use axum::response::Response;
 use cluster::{Command, Event, PathId, Rejected, State};
+use control::ControlPlane;
 use http::StatusCode;
+use wire::from_wire::{self, Setting};
+use wire::{to_wire, v3};
 
 /// `GET /v3/secrets`
 pub(crate) async fn list<C: ControlPlane>(api: &Api<C>) -> Result<Response, Error> {

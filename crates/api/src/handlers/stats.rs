@@ -3,17 +3,17 @@
 use super::logs::moment_ns;
 use super::ok;
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::{Error, Missing};
 use crate::request::Request;
 use crate::stats::{Gathered, Together, gather, together, value_of};
-use crate::v2::Number;
-use crate::{time, to_wire, v3};
 use axum::response::Response;
-use cluster::agent::{InstanceUse, MEASURED_EVERY_MS, MEASUREMENTS_KEPT, StatsQuery, Usage};
 use cluster::{AppId, InstanceId, NodeId, State, Timestamp};
+use control::ControlPlane;
+use model::protocol::{InstanceUse, MEASURED_EVERY_MS, MEASUREMENTS_KEPT, StatsQuery, Usage};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use wire::v2::Number;
+use wire::{time, to_wire, v3};
 
 /// What is not said to be otherwise begins so long ago.
 const SINCE_MS: u64 = 15 * 60_000;

@@ -3,12 +3,12 @@
 use super::ok;
 use crate::callbacks::Refused;
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::Error;
 use crate::request::Request;
-use crate::time;
-use crate::v2::{CallbackUrls, Event, EventBody};
 use axum::response::Response;
+use control::ControlPlane;
+use wire::time;
+use wire::v2::{CallbackUrls, Event, EventBody};
 
 /// `GET /v2/eventSubscriptions`
 pub(crate) fn list<C>(api: &Api<C>) -> Result<Response, Error> {

@@ -3,14 +3,15 @@
 use super::ok;
 use super::selector::Selector;
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::Error;
 use crate::request::{Query, Request};
-use crate::{stream, to_wire};
+use crate::stream;
 use axum::response::Response;
 use cluster::status::Word;
 use cluster::{App, PathId};
+use control::ControlPlane;
 use std::sync::Arc;
+use wire::to_wire;
 
 /// `GET /v3/apps?kind=&group=&status=&label=&text=`
 pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {

@@ -3,18 +3,18 @@
 use super::apps::{apps_below, live_apps};
 use super::{app_of, deployment_result, ok};
 use crate::context::Api;
-use crate::control::{ControlPlane, SubmitError};
 use crate::error::Error;
 use crate::request::Request;
-use crate::to_wire::{Embed, is_listed, parse_task_id, task, task_state};
-use crate::to_wire::{Piece, separated};
-use crate::v2;
 use axum::body::Body;
 use axum::response::Response;
 use cluster::{App, Command, Instance, InstanceId, Rejected, State};
+use control::{ControlPlane, SubmitError};
 use http::{HeaderValue, StatusCode, header};
 use std::fmt::Write;
 use std::sync::Arc;
+use wire::to_wire::{Embed, is_listed, parse_task_id, task, task_state};
+use wire::to_wire::{Piece, separated};
+use wire::v2;
 
 /// `GET /v2/tasks?status=`
 pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
@@ -148,7 +148,7 @@ pub(crate) async fn delete_one<C: ControlPlane>(api: &Api<C>, request: &Request)
 pub(crate) async fn delete<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
     let kill = Kill::read(request)?;
     let body = request.object()?;
-    let ids = crate::from_wire::task_ids(&body)?;
+    let ids = wire::from_wire::task_ids(&body)?;
     let mut instances = Vec::new();
     for id in &ids {
         let (path, instance) = parse_task_id(id).map_err(Error::Bad)?;

@@ -2,16 +2,17 @@
 
 use super::{add_location_of, ok};
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::{Error, json};
 use crate::request::Request;
-use crate::user::{COOKIE, Known, Visitor, new_token, sum_of};
-use crate::{from_wire, time, v3};
+use crate::user::{COOKIE, Known, Visitor, new_token};
 use axum::body::Body;
 use axum::response::Response;
 use cluster::{Command, Event, Principal, Rejected, Token};
+use control::ControlPlane;
+use control::sum_of;
 use http::{HeaderValue, StatusCode, header};
 use std::sync::Arc;
+use wire::{from_wire, time, v3};
 
 /// A browser keeps a token for so long, seconds: who works every week need not say it again.
 const KEPT_S: u64 = 30 * 24 * 60 * 60;

@@ -4,15 +4,15 @@ use super::{
     add_deployment, add_location, add_warnings, app_of, deployment_of, deployment_result, with_shared_services,
 };
 use crate::context::Api;
-use crate::control::{ControlPlane, SubmitError};
 use crate::error::{Error, Missing, json};
-use crate::from_wire::{self, ChangeSize, Merge, Problems, Update, Warning};
 use crate::request::Request;
-use crate::{time, to_wire, v2};
 use axum::response::Response;
 use cluster::{AppId, AppSpec, Applied, Command, Event, Expect, Rejected, Scaling, State};
+use control::{ControlPlane, SubmitError};
 use http::StatusCode;
 use serde_json::{Map, Value};
+use wire::from_wire::{self, ChangeSize, Merge, Problems, Update, Warning};
+use wire::{time, to_wire, v2};
 
 /// How often an update is repeated on what others have made of the app meanwhile.
 const ATTEMPTS: usize = 5;

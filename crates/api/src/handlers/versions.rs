@@ -2,11 +2,11 @@
 
 use super::{app_of, ok, parse_version};
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::{Error, Missing};
 use crate::request::Request;
-use crate::{time, to_wire, v2};
 use axum::response::Response;
+use control::ControlPlane;
+use wire::{time, to_wire, v2};
 
 /// `GET /v2/apps/{id}/versions`: newest first, as clients expect and Marathon does not promise.
 pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {

@@ -2,15 +2,15 @@
 
 use super::ok;
 use crate::context::Api;
-use crate::control::ControlPlane;
 use crate::error::{Error, Missing};
-use crate::from_wire::{self, RestoreRequest};
 use crate::request::Request;
-use crate::{to_wire, v3};
 use axum::response::{IntoResponse as _, Response};
 use cluster::{AppId, Command, Event, InstanceId, PathId, Rejected, State, VolumeChange};
+use control::ControlPlane;
 use http::StatusCode;
 use std::collections::BTreeSet;
+use wire::from_wire::{self, RestoreRequest};
+use wire::{to_wire, v3};
 
 /// `GET /v3/volumes?app=&node=`
 pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {

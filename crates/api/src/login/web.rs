@@ -1,10 +1,10 @@
 //! The way to the identity provider: one request after another, none for long, and no redirection is followed.
 
 use super::Login;
-use crate::outbound::{Client, Proxies};
-use crate::tls::{Fault, Trust};
 use futures::future::BoxFuture;
 use http_body_util::{BodyExt, Full, Limited};
+use http_client::tls::{Fault, Trust};
+use http_client::{Client, Proxies};
 use openidconnect::{AsyncHttpClient, HttpRequest, HttpResponse};
 use std::error::Error;
 use std::time::Duration;

@@ -1,9 +1,9 @@
 //! What each endpoint does, takes and answers: the table beside that of the routes.
 
 use super::operation::{DEPLOYMENT, JSON, LOCATION, Operation, Parameter, does, flag, required, text, texts, words};
-use super::schemas::Schema;
 use crate::routes::Endpoint;
-use crate::{to_wire, v2, v3};
+use wire::schemas::Schema;
+use wire::{to_wire, v2, v3};
 
 const FORCE: Parameter = flag("force", "Whether a deployment that holds the app is superseded; it is 409 otherwise.");
 const PROJECT: Parameter = text("project", "Only releases of this project, such as `/pay`.");

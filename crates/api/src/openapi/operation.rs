@@ -1,8 +1,8 @@
 //! An endpoint in words, and how it is put together.
 
-use super::schemas::Schema;
-use crate::{v2, v3};
 use serde_json::{Value, json};
+use wire::schemas::Schema;
+use wire::{v2, v3};
 
 /// What an endpoint does, takes and answers.
 pub(super) struct Operation {

@@ -1,13 +1,13 @@
 //! Changes whose clients wait for others: each is made when its turn has come.
 
 use crate::context::Api;
-use crate::control::{ControlPlane, EventItem, SubmitError};
 use crate::error::Error;
 use crate::line::{Patience, Seat};
 use crate::request::Request;
 use crate::routes::Endpoint;
 use axum::response::Response;
 use cluster::Event;
+use control::{ControlPlane, EventItem, SubmitError};
 use futures::StreamExt;
 use std::sync::Arc;
 use std::time::Duration;

@@ -5,8 +5,8 @@ use crate::access::{Access, rule};
 use crate::context::Config;
 use crate::routes::{Endpoint, ROUTES, Route};
 use crate::testing::Fake;
-use crate::user::sum_of;
 use cluster::{Command, PathId, Principal, Role, TokenTerms};
+use control::sum_of;
 use serde_json::{Value, json};
 
 /// Stands in everything that those of `/pay` may not see.

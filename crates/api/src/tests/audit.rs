@@ -3,8 +3,8 @@
 use super::world::{World, app};
 use crate::context::Config;
 use crate::testing::Fake;
-use crate::user::sum_of;
 use cluster::{Command, PathId, Principal, Role, TokenTerms};
+use control::sum_of;
 use serde_json::{Value, json};
 
 #[tokio::test]

@@ -1,9 +1,9 @@
 //! The cluster itself: nodes, leader, info, headers, metrics.
 
 use super::world::{World, app};
-use crate::control::{ControlPlane as _, Leadership, SubmitError};
-use cluster::agent::{Observation, Remembered, Seen};
 use cluster::{Command, NodeId, Principal};
+use control::{ControlPlane as _, Leadership, SubmitError};
+use model::protocol::{Observation, Remembered, Seen};
 use serde_json::{Value, json};
 use std::io::Read;
 

@@ -155,7 +155,7 @@ async fn the_queue_says_why() {
         ]
     );
     assert_eq!(summary["rejectSummaryLaunchAttempt"], summary["rejectSummaryLastOffers"]);
-    let typed: crate::v2::Queue = serde_json::from_value(queue.clone()).unwrap();
+    let typed: wire::v2::Queue = serde_json::from_value(queue.clone()).unwrap();
     assert_eq!(serde_json::to_value(typed).unwrap(), queue, "the client's types lose nothing");
     assert!(steps.contains(&json!({ "reason": "UnfulfilledConstraint", "declined": 1, "processed": 2 })), "{steps:?}");
     assert!(steps.contains(&json!({ "reason": "InsufficientMemory", "declined": 1, "processed": 1 })), "{steps:?}");
@@ -181,8 +181,8 @@ async fn the_queue_says_why() {
 
 #[tokio::test]
 async fn what_a_failed_instance_left_behind_is_told() {
-    use cluster::agent::{Observation, Seen};
     use cluster::{Command, End, EndKind, Evidence, HealthAnswer, LogLine, Principal, Stream, Timestamp};
+    use model::protocol::{Observation, Seen};
     use std::sync::Arc;
     let world = World::new();
     let created = world.ask("POST /v2/apps", app("/a", 1)).await;
@@ -233,8 +233,8 @@ async fn what_a_failed_instance_left_behind_is_told() {
 
 #[tokio::test]
 async fn failures_are_shown_and_delay_launches() {
-    use cluster::agent::Seen;
     use cluster::{End, EndKind};
+    use model::protocol::Seen;
     let world = World::new();
     world.ask("POST /v2/apps", app("/a", 1)).await;
     world.fake.plan();

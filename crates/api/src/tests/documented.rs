@@ -1,8 +1,8 @@
 //! The table of routes in `docs/marathon.md` is the table of routes that is served.
 
-use crate::limits::{ITEMS_MAX, LISTS};
 use crate::routes::ROUTES;
 use std::collections::BTreeSet;
+use wire::limits::{ITEMS_MAX, LISTS};
 
 #[test]
 fn the_documented_routes_are_the_served_ones() {

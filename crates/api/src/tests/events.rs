@@ -5,10 +5,10 @@ use crate::Config;
 use crate::context::NOTICES_WAITING_MAX;
 use crate::testing::Fake;
 use axum::body::{Body, BodyDataStream};
-use cluster::agent::Seen;
 use cluster::{Command, End, EndKind, NodeId, Principal};
 use futures::StreamExt;
 use http::Request;
+use model::protocol::Seen;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tower::ServiceExt;
@@ -101,7 +101,7 @@ async fn the_life_of_an_app_is_told_in_marathons_words() {
     );
     for event in &events {
         assert_eq!(event.data["eventType"], json!(event.name));
-        assert!(crate::time::parse(event.data["timestamp"].as_str().unwrap()).is_some());
+        assert!(wire::time::parse(event.data["timestamp"].as_str().unwrap()).is_some());
         assert!(!event.data.to_string().contains("null"), "{event:?}");
     }
     let [attached, post, check, group, info, staged, _, running, changed, health, ..] = &events[..] else {

@@ -1,8 +1,8 @@
 //! The fields of an app, topic by topic: what is given in any dialect, and what is read back.
 
 use super::world::World;
-use cluster::agent::Seen;
 use cluster::{Health, Readiness, ReadinessResponse};
+use model::protocol::Seen;
 use serde_json::{Value, json};
 
 /// Posts an app strictly, and reads it back.

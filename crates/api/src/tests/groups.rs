@@ -1,8 +1,8 @@
 //! Groups: read, made, changed, scaled, restored, removed.
 
 use super::world::{World, app};
-use crate::v2;
 use serde_json::{Value, json};
+use wire::v2;
 
 /// An app inside a group, with an id relative to it.
 fn inner(id: &str, instances: u32) -> Value {
@@ -230,8 +230,8 @@ async fn a_chain_of_dependencies_has_a_limit_that_is_named_also_where_nothing_is
 
 #[tokio::test]
 async fn failures_and_events_name_what_they_are_about() {
-    use cluster::agent::Seen;
     use cluster::{End, EndKind};
+    use model::protocol::Seen;
     let world = World::new();
     world.ask("POST /v2/groups", shop()).await;
     world.fake.plan();
@@ -246,7 +246,7 @@ async fn failures_and_events_name_what_they_are_about() {
     let state = world.fake.state();
     let deployment = state.deployments().next().unwrap().clone();
     let event = cluster::Event::DeploymentStarted { deployment };
-    let told = crate::to_wire::events(&state, &cluster::Principal::Leader, &event, true);
+    let told = wire::to_wire::events(&state, &cluster::Principal::Leader, &event, true);
     let v2::EventBody::GroupChangeSuccess { group_id, .. } = &told[0] else { panic!("{told:?}") };
     assert_eq!(group_id, "/shop");
 }

@@ -1,10 +1,10 @@
 //! `GET /v3/events`: what happened, in sentences.
 
 use super::world::{World, app};
-use crate::control::SubmitError;
-use crate::to_wire::TYPES;
 use cluster::{Command, NodeId, Principal};
+use control::SubmitError;
 use serde_json::{Value, json};
+use wire::to_wire::TYPES;
 
 async fn told(world: &World, query: &str) -> Vec<Value> {
     let answer = world.ask(&format!("GET /v3/events{query}"), Value::Null).await;

@@ -1,13 +1,13 @@
 //! Twice the input is about twice the work, for every list and every map of every definition; and each has a limit.
 //!
 //! The lists are taken from the types that are described, so that none is forgotten. Work is counted, not timed
-//! ([`crate::work`]).
+//! ([`wire::work`]).
 
 use super::world::{World, app};
-use crate::limits::{APPS_MAX, ENTRIES_MAX, ITEMS_MAX, LISTS, items_max};
-use crate::{from_wire, json, work};
 use cluster::{AppId, PathId, Settings};
 use serde_json::{Map, Value, json};
+use wire::limits::{APPS_MAX, ENTRIES_MAX, ITEMS_MAX, LISTS, items_max};
+use wire::{from_wire, json, work};
 
 /// A list has a logarithm in it where its items are looked up: from 32 items to 64 that is a fifth more.
 const TWICE: u64 = 250;
@@ -55,7 +55,7 @@ fn kept(kind: Kind, text: &str) -> usize {
         Kind::Pod => from_wire::pod(&id, fields, &commanding()),
         _ => from_wire::app(&id, fields, &Settings::default()),
     };
-    crate::limits::definition_bytes(&read.unwrap().0)
+    wire::limits::definition_bytes(&read.unwrap().0)
 }
 
 fn pod() -> Value {

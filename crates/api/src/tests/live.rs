@@ -2,10 +2,10 @@
 
 use super::events::Reader;
 use super::world::{World, app};
-use crate::v3::StreamPart;
 use cluster::{Command, Principal};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use wire::v3::StreamPart;
 
 /// What a page knows that reads the stream.
 struct Page {

@@ -1,9 +1,9 @@
 //! What containers wrote: merged over nodes, in every form, and what is said where lines are missing.
 
 use super::world::World;
-use cluster::agent::{LogAnswer, LogFrom, LogLines, LogPlace, LogSkipped, LogSource, LoggedLine};
 use cluster::{AppId, InstanceId, Stream};
 use flate2::read::GzDecoder;
+use model::protocol::{LogAnswer, LogFrom, LogLines, LogPlace, LogSkipped, LogSource, LoggedLine};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io::Read;

@@ -23,7 +23,7 @@ fn large() -> World {
         .map(|n| {
             let id = cluster::AppId::parse(&format!("/g{}/h{}/app{n}", n % 7, n % 5)).unwrap();
             let definition = app(id.as_str(), 1).as_object().unwrap().clone();
-            (crate::from_wire::app(&id, &definition, &settings).unwrap().0, Expect::Any)
+            (wire::from_wire::app(&id, &definition, &settings).unwrap().0, Expect::Any)
         })
         .collect();
     world.fake.apply(Principal::Leader, Command::PutApps { apps, force: false }).unwrap();

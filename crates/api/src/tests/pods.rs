@@ -2,13 +2,13 @@
 
 use super::world::{Answer, World, app};
 use crate::testing::Fake;
-use crate::{from_wire, time, to_wire, v2};
-use cluster::agent::Seen;
-use cluster::pattern::Patterns;
 use cluster::{AppId, AppVersion, Command, End, EndKind, Health, Principal, Settings, Timestamp};
+use model::pattern::Patterns;
+use model::protocol::Seen;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use serde_json::{Value, json};
+use wire::{from_wire, time, to_wire, v2};
 
 /// A pod of two containers on the bridge network: one with endpoint and check, one beside it.
 fn pod(id: &str, instances: u32) -> Value {
@@ -709,9 +709,9 @@ async fn the_life_of_a_pod_is_told_by_its_own_events() {
     world.fake.settle();
     let state = world.fake.state();
     let mut names = Vec::new();
-    let mut events = crate::control::ControlPlane::events(&world.fake, Some(0));
+    let mut events = control::ControlPlane::events(&world.fake, Some(0));
     while let Some(Some(item)) = futures::FutureExt::now_or_never(futures::StreamExt::next(&mut events)) {
-        let crate::control::EventItem::Happened(happened) = item else { continue };
+        let control::EventItem::Happened(happened) = item else { continue };
         let told = happened.events.iter().flat_map(|it| to_wire::events(&state, &happened.principal, it, true));
         for body in told {
             if body.name().starts_with("pod_") {

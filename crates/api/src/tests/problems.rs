@@ -1,10 +1,10 @@
 //! How `/v3` says no, and that `/v2` says it as Marathon does.
 
 use super::world::{Answer, World, app};
-use crate::codes::Code;
-use crate::control::SubmitError;
 use cluster::{Command, NodeId, Principal};
+use control::SubmitError;
 use serde_json::{Value, json};
+use wire::codes::Code;
 
 /// Looks at a problem, and returns its code.
 fn code(answer: &Answer) -> String {

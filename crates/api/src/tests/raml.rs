@@ -203,7 +203,7 @@ fn check(kind: &str, value: &Value, at: &str) -> Result<(), String> {
     let right = match kind {
         "text" => value.is_string(),
         "path" => value.as_str().is_some_and(|it| cluster::PathId::parse(it).is_ok_and(|path| path.as_str() == it)),
-        "time" => value.as_str().is_some_and(|it| it.len() == 24 && crate::time::parse(it).is_some()),
+        "time" => value.as_str().is_some_and(|it| it.len() == 24 && wire::time::parse(it).is_some()),
         "int" => value.is_i64() || value.is_u64(),
         "num" => value.is_number(),
         "bool" => value.is_boolean(),

@@ -1,13 +1,13 @@
 //! What was read, put back unchanged, changes nothing.
 
 use super::world::World;
-use crate::testing::any_app;
-use crate::{from_wire, to_wire, v2};
-use cluster::pattern::Patterns;
 use cluster::{AppId, AppVersion, Settings, Timestamp};
+use model::pattern::Patterns;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use serde_json::{Map, Value, json};
+use wire::testing::any_app;
+use wire::{from_wire, to_wire, v2};
 
 fn map(value: &Value) -> Map<String, Value> {
     value.as_object().unwrap().clone()

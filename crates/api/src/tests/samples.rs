@@ -1,8 +1,8 @@
 //! App definitions of the kinds that Marathon's documentation and its users have, and what becomes of each.
 
 use super::world::World;
-use crate::testing::samples;
 use serde_json::{Value, json};
+use wire::testing::samples;
 
 #[tokio::test]
 async fn definitions_as_users_have_them_are_accepted() {

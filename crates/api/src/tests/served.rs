@@ -2,12 +2,13 @@
 
 use super::world::{World, app};
 use crate::Config;
-use crate::control::Leadership;
 use crate::metrics::HttpMetrics;
-use crate::server::{FromMember, Limits, Port, serve};
+use crate::server::{Limits, Port, serve};
 use crate::testing::Fake;
-use crate::tls::Certificate;
 use cluster::{Command, Principal};
+use control::FromMember;
+use control::Leadership;
+use http_client::tls::Certificate;
 use prometheus::Registry;
 use serde_json::Value;
 use std::collections::BTreeMap;

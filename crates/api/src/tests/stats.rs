@@ -1,8 +1,8 @@
 //! What instances use: asked of the right nodes, put together, and what is missing of it.
 
 use super::world::{World, app};
-use cluster::agent::{InstanceUse, StatsAnswer, StatsQuery, Usage};
 use cluster::{AppId, InstanceId};
+use model::protocol::{InstanceUse, StatsAnswer, StatsQuery, Usage};
 use serde_json::{Value, json};
 
 /// A measurement's number at the fake's start, 2026-11-21T00:00:00Z, of which the last that all have made is the one

@@ -2,8 +2,8 @@
 
 use super::world::{World, app};
 use crate::testing::Fake;
-use cluster::agent::Seen;
 use cluster::{End, EndKind};
+use model::protocol::Seen;
 use serde_json::{Value, json};
 
 /// The ids of a list, each with its status and reason.

@@ -4,7 +4,7 @@ use super::Changing;
 use super::deploy::{Target, Targets};
 use crate::command::{Expect, Rejected};
 use crate::external::exclusive;
-use crate::model::{AppId, AppSpec, PathId, Volume};
+use model::{AppId, AppSpec, PathId, Volume};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Changing<'_> {

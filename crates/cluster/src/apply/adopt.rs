@@ -6,10 +6,10 @@
 use super::Changing;
 use super::deploy::{Target, Targets};
 use super::execute::Seat;
-use crate::agent::Seen;
 use crate::command::{Adopted, Adoption, Rejected, Terms};
-use crate::model::{AppId, AppSpec, AppVersion, Instance, InstanceId, Node, Timestamp, VolumeRole};
-use crate::pattern::Patterns;
+use model::pattern::Patterns;
+use model::protocol::Seen;
+use model::{AppId, AppSpec, AppVersion, Instance, InstanceId, Node, Timestamp, VolumeRole};
 use std::sync::Arc;
 
 impl Changing<'_> {

@@ -8,7 +8,7 @@ use crate::command::{Expect, Rejected, Scaling, Terms};
 use crate::event::Event;
 use crate::layers::{self, CHAIN_MAX, Overlay};
 use crate::level::{GROUP_ROLLBACKS, PACES};
-use crate::model::{
+use model::{
     AppId, AppSpec, Arrival, Change, Closeness, Deployment, DeploymentId, GroupSpec, Instance, Outcome, PathId, Policy,
     Provenance, Version,
 };

@@ -6,7 +6,7 @@ use crate::command::{Order, Rejected};
 use crate::environments::Changed;
 use crate::event::Event;
 use crate::level::{ADDRESSES, PROJECT_PREVIEWS, RESTS};
-use crate::model::{
+use model::{
     AppId, ENVIRONMENT_MS_MAX, ENVIRONMENT_NOTICE_MS, ENVIRONMENTS_MAX, Environment, EnvironmentTerms, GroupSpec,
     LockEnd, Moment, PathId, PortRange, PortSpec, Rest, WantedHostPort,
 };

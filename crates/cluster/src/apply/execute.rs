@@ -6,12 +6,12 @@
 use super::Changing;
 use crate::command::{Rejected, Step};
 use crate::event::Event;
-use crate::model::{
+use crate::rollout::{self, Moves, Proof};
+use model::{
     App, AppId, AppVersion, Change, Closeness, Condition, Deployment, DeploymentId, FAILURES_KEPT, Goal, Grave, Health,
     Instance, InstanceId, Moment, Node, NodeId, Outcome, Pace, PathId, Protocol, Readiness, Reservation, Since,
     StopReason, Trust, Version, VolumeRole, WantedHostPort,
 };
-use crate::rollout::{self, Moves, Proof};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -2,7 +2,7 @@
 
 use super::Changing;
 use super::deploy::{Target, Targets};
-use crate::model::{AppId, AppSpec, AppVersion, Failing, Run};
+use model::{AppId, AppSpec, AppVersion, Failing, Run};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

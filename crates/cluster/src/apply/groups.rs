@@ -4,7 +4,7 @@ use super::Changing;
 use super::deploy::{Target, Targets};
 use crate::command::Rejected;
 use crate::level::LONE_JOBS;
-use crate::model::{AppId, AppSpec, GroupSpec, GroupUpdate, PathId, Version};
+use model::{AppId, AppSpec, GroupSpec, GroupUpdate, PathId, Version};
 use std::collections::BTreeSet;
 
 impl Changing<'_> {

@@ -6,8 +6,8 @@
 use super::Changing;
 use super::deploy::Targets;
 use crate::level::HANDOVERS;
-use crate::model::{Deployment, DeploymentId, Instance, Moment, Outcome};
 use crate::rollout;
+use model::{Deployment, DeploymentId, Instance, Moment, Outcome};
 use std::sync::Arc;
 
 impl Changing<'_> {

@@ -3,7 +3,7 @@
 use super::Changing;
 use crate::command::Rejected;
 use crate::event::Event;
-use crate::model::{
+use model::{
     App, AppId, Baseline, Condition, DATA_LABEL, EndKind, Goal, Import, ImportOutcome, ImportSource, Instance,
     InstanceId, PathId, Reservation, RetentionReason, StopReason, VolumeRole,
 };

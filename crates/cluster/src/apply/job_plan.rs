@@ -8,7 +8,7 @@ use super::deploy::{Target, Targets};
 use crate::command::Rejected;
 use crate::layers;
 use crate::level::JOB_GATES;
-use crate::model::{App, AppId, AppSpec, ReleaseCommand};
+use model::{App, AppId, AppSpec, ReleaseCommand};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The jobs of one deployment.

@@ -3,7 +3,7 @@
 use super::Changing;
 use crate::event::Event;
 use crate::level::JOB_GATES;
-use crate::model::{
+use model::{
     App, AppId, DeploymentId, End, EndKind, Goal, Instance, JobTerms, RunCause, RunEnd, RunOutcome, StopReason,
     Timestamp, Version,
 };

@@ -3,11 +3,11 @@
 use super::Changing;
 use crate::command::Rejected;
 use crate::event::Event;
-use crate::model::{
+use imbl::{OrdMap, Vector};
+use model::{
     PERF_REPORTS_KEPT, PERF_REPORTS_MAX, PathId, PerfReport, Provenance, RELEASES_KEPT, RELEASES_MAX, Release,
     Timestamp,
 };
-use imbl::{OrdMap, Vector};
 use std::sync::Arc;
 
 impl Changing<'_> {

@@ -3,7 +3,7 @@
 use super::Changing;
 use crate::event::Event;
 use crate::level::NEVER_HEALTHY;
-use crate::model::{App, Cause, Condition, Instance, InstanceId, Node, NodeId, Reservation, Trouble, Trust, WITNESSES};
+use model::{App, Cause, Condition, Instance, InstanceId, Node, NodeId, Reservation, Trouble, Trust, WITNESSES};
 use std::sync::Arc;
 
 impl Changing<'_> {

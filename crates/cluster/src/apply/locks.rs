@@ -7,7 +7,7 @@ use super::Changing;
 use super::deploy::{Target, Targets};
 use crate::command::{Guard, Principal, Rejected};
 use crate::event::Event;
-use crate::model::{
+use model::{
     AppId, Deployment, GroupSpec, LOCK_MS, LOCK_MS_MAX, LOCK_TEXT_BYTES_MAX, LOCKS_MAX, Lock, LockEnd, LockId,
     LockTerms, PathId, Version,
 };

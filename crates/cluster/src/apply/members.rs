@@ -3,7 +3,7 @@
 use super::Changing;
 use crate::command::{Principal, Rejected};
 use crate::event::Event;
-use crate::model::{MEMBERS_MAX, Member};
+use model::{MEMBERS_MAX, Member};
 use std::collections::BTreeMap;
 
 impl Changing<'_> {

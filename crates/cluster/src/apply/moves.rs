@@ -3,9 +3,9 @@
 use super::Changing;
 use crate::command::Rejected;
 use crate::event::Event;
-use crate::model::{App, DeploymentId, Instance, InstanceId, Lock, PathId};
 use crate::rollout::Moves;
 use crate::state::State;
+use model::{App, DeploymentId, Instance, InstanceId, Lock, PathId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

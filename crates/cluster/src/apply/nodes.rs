@@ -5,11 +5,11 @@ use super::locks::bounded;
 use crate::command::Rejected;
 use crate::event::Event;
 use crate::level::{CONDITIONS, REVOCATIONS};
-use crate::model::{
+use imbl::{OrdMap, OrdSet};
+use model::{
     App, Cordon, CordonTerms, Instance, Node, NodeCondition, NodeDescription, NodeId, NodeStatus, Reservation,
     Resources,
 };
-use imbl::{OrdMap, OrdSet};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

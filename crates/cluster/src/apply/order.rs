@@ -7,9 +7,9 @@
 use super::Changing;
 use super::deploy::{Target, Targets};
 use crate::command::{Order, Rejected};
-use crate::model::{Answered, App, DeploymentId, GroupSpec, ONCE_KEPT, ONCE_MS, Once, PathId};
 use crate::rollout;
 use crate::state::State;
+use model::{Answered, App, DeploymentId, GroupSpec, ONCE_KEPT, ONCE_MS, Once, PathId};
 
 impl Changing<'_> {
     pub(super) fn carry_out(&mut self, order: Order, groups: Vec<(PathId, Option<GroupSpec>)>) -> Result<(), Rejected> {

@@ -1,13 +1,13 @@
 //! Containers that no assignment covers: found, remembered, and removed where somebody says so.
 
 use super::Changing;
-use crate::agent::{Assignment, Secrets};
-use crate::catalog::{Gone, Writer};
 use crate::command::Rejected;
 use crate::event::Event;
-use crate::model::{AppId, Footprint, InstanceId, Node, NodeId, Orphan, OrphanReason, Stranger, Timestamp, Version};
 use crate::state::{KILL_GRACE_MS, State};
 use imbl::OrdMap;
+use model::catalog::{Gone, Writer};
+use model::protocol::{Assignment, Secrets};
+use model::{AppId, Footprint, InstanceId, Node, NodeId, Orphan, OrphanReason, Stranger, Timestamp, Version};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -8,7 +8,7 @@ use super::Changing;
 use super::versions::held_at;
 use crate::command::Rejected;
 use crate::event::Event;
-use crate::model::{App, AppId, Change, Deployment, DeploymentId, Held, Pause};
+use model::{App, AppId, Change, Deployment, DeploymentId, Held, Pause};
 use std::sync::Arc;
 
 impl Changing<'_> {

@@ -4,7 +4,7 @@ use super::Changing;
 use super::deploy::{Target, Targets};
 use crate::command::Rejected;
 use crate::level::JOB_GATES;
-use crate::model::{AppId, AppSpec, ReleaseCommand};
+use model::{AppId, AppSpec, ReleaseCommand};
 use std::collections::BTreeMap;
 
 impl Changing<'_> {

@@ -1,14 +1,14 @@
 //! What agents saw: the only writer of an instance's condition, which never goes back.
 
 use super::{Changing, jobs};
-use crate::agent::{Observation, Seen};
 use crate::command::Rejected;
 use crate::event::Event;
-use crate::model::{
+use crate::state::State;
+use model::protocol::{Observation, Seen};
+use model::{
     App, Cause, Condition, Deployment, DeploymentId, End, EndKind, Evidence, Failure, Goal, Health, Instance,
     InstanceId, Moment, NodeId, Reservation, Since, StopReason,
 };
-use crate::state::State;
 use std::sync::Arc;
 
 impl Changing<'_> {

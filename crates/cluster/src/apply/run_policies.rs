@@ -4,7 +4,7 @@ use super::Changing;
 use super::deploy::{Target, Targets};
 use crate::command::{Barred, Rejected};
 use crate::event::Event;
-use crate::model::{AppId, PathId, RUN_POLICIES_MAX, RunPolicy, Share};
+use model::{AppId, PathId, RUN_POLICIES_MAX, RunPolicy, Share};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -5,9 +5,7 @@ use super::deploy::{Target, Targets};
 use crate::command::{Principal, Rejected};
 use crate::event::Event;
 use crate::level::PROJECT_PREVIEWS;
-use crate::model::{
-    AppId, PathId, SEALED_BYTES_MAX, SECRET_VERSIONS_KEPT, SECRETS_MAX, Sealed, Secret, SecretValue, Version,
-};
+use model::{AppId, PathId, SEALED_BYTES_MAX, SECRET_VERSIONS_KEPT, SECRETS_MAX, Sealed, Secret, SecretValue, Version};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -3,9 +3,9 @@
 use super::Changing;
 use super::deploy::{Target, Targets};
 use crate::command::Rejected;
-use crate::model::{App, AppSpec, PortRange};
 use crate::state::State;
 use imbl::OrdMap;
+use model::{App, AppSpec, PortRange};
 
 impl State {
     /// Counts the held service ports of the range from which they are chosen; after that has changed.

@@ -2,9 +2,9 @@
 
 use super::Changing;
 use super::deploy::{Target, Targets};
-use crate::catalog::service_names;
 use crate::command::{Rejected, SharedService};
-use crate::model::AppId;
+use model::AppId;
+use model::catalog::service_names;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Changing<'_> {

@@ -3,7 +3,7 @@
 use super::Changing;
 use crate::command::{Principal, Rejected};
 use crate::event::Event;
-use crate::model::{LOGINS_MAX, LOGINS_OF_ONE_MAX, TOKENS_MAX, Token, TokenTerms};
+use model::{LOGINS_MAX, LOGINS_OF_ONE_MAX, TOKENS_MAX, Token, TokenTerms};
 use std::cmp::Reverse;
 use std::sync::Arc;
 

@@ -2,7 +2,7 @@
 
 use super::Changing;
 use crate::event::Event;
-use crate::model::{Group, GroupSpec, PathId, Version};
+use model::{Group, GroupSpec, PathId, Version};
 use std::sync::Arc;
 
 /// So many versions of the tree of groups and apps are remembered; Marathon's `zk_max_versions`.

@@ -3,7 +3,7 @@
 use super::Changing;
 use super::deploy::{Inherited, Target, Targets};
 use crate::command::Rejected;
-use crate::model::{App, Deployment, DeploymentId, Outcome, PathId};
+use model::{App, Deployment, DeploymentId, Outcome, PathId};
 use std::sync::Arc;
 
 impl Changing<'_> {

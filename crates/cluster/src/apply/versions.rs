@@ -4,12 +4,12 @@ use super::Changing;
 use super::deploy::Target;
 use crate::event::Event;
 use crate::level::{GROUP_ROLLBACKS, JOB_GATES};
-use crate::model::{
+use imbl::{OrdMap, OrdSet};
+use model::pattern::Patterns;
+use model::{
     App, AppId, AppSpec, AppVersion, Arrival, Backoff, Change, Closeness, Failing, Held, JobGate, SCHEDULE_LABEL,
     ShunnedNodes, Standing, Version,
 };
-use crate::pattern::Patterns;
-use imbl::{OrdMap, OrdSet};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

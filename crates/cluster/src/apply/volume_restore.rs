@@ -3,9 +3,7 @@
 use super::Changing;
 use super::deploy::{Target, Targets};
 use crate::command::Rejected;
-use crate::model::{
-    App, AppId, AppSpec, Deployment, InstanceId, NodeId, PathId, Reservation, RetentionReason, VolumeRole,
-};
+use model::{App, AppId, AppSpec, Deployment, InstanceId, NodeId, PathId, Reservation, RetentionReason, VolumeRole};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

@@ -8,7 +8,7 @@ use super::Changing;
 use crate::command::{Rejected, VolumeNotice};
 use crate::event::Event;
 use crate::level::VOLUMES;
-use crate::model::{
+use model::{
     App, AppId, Change, Environment, Goal, ImportOutcome, InstanceId, PathId, Reservation, Retention, RetentionReason,
     StopReason, VolumeChange, VolumeRole,
 };

@@ -4,8 +4,8 @@
 
 use super::CopyWish;
 use super::hostnames::dns_names;
-use crate::catalog::service_names;
-use crate::model::{AppId, AppSpec, Volume, WantedHostPort};
+use model::catalog::service_names;
+use model::{AppId, AppSpec, Volume, WantedHostPort};
 
 /// Images of caches. They may have a volume, but no schema.
 const CACHES: [&str; 4] = ["redis", "valkey", "memcached", "keydb"];

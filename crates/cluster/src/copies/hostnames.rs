@@ -4,8 +4,8 @@
 //! base never finds it. Aliases, which apply only inside the preview's containers, map the original names to the copies. Docker
 //! does not fall back to the original name while a copy is down.
 
-use crate::catalog::dns_label;
-use crate::model::{AppSpec, Network, RunSpec};
+use model::catalog::dns_label;
+use model::{AppSpec, Network, RunSpec};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The Docker parameters that put a container's name into a network's DNS.

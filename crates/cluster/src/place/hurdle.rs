@@ -2,7 +2,7 @@
 
 use super::Reason;
 use super::rules::Rules;
-use crate::model::{Constraint, Node, PortRange};
+use model::{Constraint, Node, PortRange};
 
 /// Something that speaks against a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,9 +1,9 @@
 //! What is left of the nodes while a plan is made.
 
 use crate::capacity::{self, Capacity, Load};
-use crate::model::{ClusterId, InstanceId, Node, NodeId, Protocol, Resources};
 use crate::state::State;
 use imbl::OrdMap;
+use model::{ClusterId, InstanceId, Node, NodeId, Protocol, Resources};
 use std::sync::Arc;
 
 /// The room that is left while a plan is made: a copy of the nodes on which the plan's own placements are booked.

@@ -1,10 +1,10 @@
 //! One constraint, as a node is judged by it.
 
-use crate::model::{Constraint, Node, NodeId, Operator};
-use crate::pattern::{Pattern, Unusable};
 use crate::roster::Members;
 use crate::work;
 use imbl::OrdMap;
+use model::pattern::{Pattern, Unusable};
+use model::{Constraint, Node, NodeId, Operator};
 use std::collections::BTreeMap;
 
 /// One constraint, made ready.

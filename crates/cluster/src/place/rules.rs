@@ -3,13 +3,13 @@
 use super::Reason;
 use super::rule::Rule;
 use crate::capacity::{self, Load, Order};
-use crate::model::{
-    App, Ask, Constraint, InstanceId, Moment, Node, NodeId, NodeStatus, Operator, Protocol, Resources, ShunnedNodes,
-    Trust, WantedHostPort, attribute,
-};
 use crate::rollout;
 use crate::state::State;
 use imbl::OrdMap;
+use model::{
+    App, Ask, Constraint, InstanceId, Moment, Node, NodeId, NodeStatus, Operator, Protocol, Resources, ShunnedNodes,
+    Trust, WantedHostPort, attribute,
+};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The attribute that names a node's role.

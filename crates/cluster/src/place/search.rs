@@ -3,8 +3,8 @@
 use super::room::Room;
 use super::rules::{Rank, Rules};
 use crate::capacity::{Load, Order};
-use crate::model::NodeId;
 use crate::work;
+use model::NodeId;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
 use std::ops::Bound;

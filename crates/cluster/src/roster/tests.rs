@@ -1,12 +1,12 @@
 //! Rosters are the same after any history, and with them a decision's work does not grow with its app.
 
 use super::*;
-use crate::agent::{Observation, Seen};
 use crate::testing::histories::{self, Dice};
 use crate::{
     Agenda, AppSpec, ClusterId, Command, Entry, Expect, NodeDescription, PortRange, Principal, Readiness, Resources,
     Settings, State, Timestamp, plan, work,
 };
+use model::protocol::{Observation, Seen};
 
 /// A cluster and its leader's agenda.
 struct Cluster {

@@ -1,10 +1,10 @@
 //! What follows from the replicated parts of the state, kept at hand so that nobody has to look through all of it.
 
 use super::State;
-use crate::model::{AppId, DeploymentId, Instance, Lock, LockId, Moment, Node, NodeId, PathId, Sum, Version};
 use crate::roster::{Kind, Members, Rosters};
 use crate::work;
 use imbl::{OrdMap, OrdSet};
+use model::{AppId, DeploymentId, Instance, Lock, LockId, Moment, Node, NodeId, PathId, Sum, Version};
 use std::sync::Arc;
 
 /// Few among many, each kind in the order in which it is asked for.

@@ -1,7 +1,7 @@
 //! What there is of an app, counted.
 
 use super::State;
-use crate::model::{App, Goal, Health};
+use model::{App, Goal, Health};
 
 /// What there is of an app, counted. What has ended is not there.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -1,12 +1,12 @@
 //! Random histories of a small cluster: whatever users, agents and nodes may do, in any order.
 
-use crate::agent::{Observation, Seen};
 use crate::{
     AppId, AppSpec, CheckPort, CheckResult, Command, Constraint, CordonTerms, DeploymentId, End, EndKind, Expect, Goal,
     Grants, Health, HealthCheck, HealthKind, InstanceId, JOB_LABEL, KillSelection, MIN_LIVE_LABEL, NodeDescription,
     NodeId, Operator, PathId, PortRange, Readiness, ReadinessCheck, Resources, SCHEDULE_LABEL, Settings, State,
     Unreachable, UpgradeStrategy, testing,
 };
+use model::protocol::{Observation, Seen};
 use std::collections::BTreeMap;
 
 /// A small generator, so that a number names a whole history (D. Lehmer; modulus 2^64).

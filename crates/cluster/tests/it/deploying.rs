@@ -22,7 +22,7 @@ fn a_deployment_ends_when_all_instances_are_healthy() {
     assert_eq!(cluster.picture("/web"), "3 new running");
     assert!(cluster.is_deploying(), "running is not healthy");
     for instance in cluster.wanted("/web") {
-        let seen = cluster::agent::Seen::Running {
+        let seen = model::protocol::Seen::Running {
             ip: None,
             health: Health::Healthy,
             checks: Vec::new(),
@@ -47,7 +47,7 @@ fn an_app_without_health_checks_is_deployed_when_it_runs() {
 
 #[test]
 fn other_health_checks_are_deployed_when_they_were_answered() {
-    use cluster::agent::Seen;
+    use model::protocol::Seen;
     let seen = |health| Seen::Running { ip: None, health, checks: Vec::new(), readiness: Readiness::default() };
     let mut cluster = Cluster::with_nodes(1);
     let mut spec = app("/web", 1);
@@ -172,7 +172,7 @@ fn scaling_down_takes_unhealthy_instances_first() {
     let [eldest, ..] = cluster.wanted("/web")[..] else { panic!("three instances") };
     cluster.see(
         eldest,
-        cluster::agent::Seen::Running {
+        model::protocol::Seen::Running {
             ip: None,
             health: Health::Unhealthy,
             checks: Vec::new(),

@@ -1,10 +1,10 @@
 //! Nodes that are closed, and emptied.
 
 use crate::support::*;
-use cluster::agent::Seen;
 use cluster::evacuation::{Evacuation, Why, evacuate};
 use cluster::remedy::Fix;
 use cluster::*;
+use model::protocol::Seen;
 use std::collections::BTreeMap;
 
 fn close(cluster: &mut Cluster, node: &str, drains: bool, for_ms: Option<u64>) {

@@ -1,8 +1,8 @@
 //! What instances leave behind goes where somebody asks why they failed, and nowhere else.
 
 use crate::support::{Cluster, app, id, image, settings};
-use cluster::agent::{Observation, Seen};
 use cluster::*;
+use model::protocol::{Observation, Seen};
 use std::sync::Arc;
 
 const DEADLINE_MS: u64 = 10_000;

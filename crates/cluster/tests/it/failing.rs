@@ -1,8 +1,8 @@
 //! Instances that crash, nodes that are lost and come back, agents that err.
 
 use crate::support::{Cluster, app, constrained, id, image, node};
-use cluster::agent::{Observation, Seen};
 use cluster::*;
+use model::protocol::{Observation, Seen};
 
 #[test]
 fn a_crashed_instance_is_replaced_and_remembered() {

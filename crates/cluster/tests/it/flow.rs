@@ -84,8 +84,12 @@ fn it_is_known_where_the_time_of_a_release_went() {
     cluster.obey(Health::Unknown);
     cluster.wait(5 * SECOND);
     let one = cluster.wanted("/pay/api")[0];
-    let healthy =
-        agent::Seen::Running { ip: None, health: Health::Healthy, checks: Vec::new(), readiness: Readiness::default() };
+    let healthy = protocol::Seen::Running {
+        ip: None,
+        health: Health::Healthy,
+        checks: Vec::new(),
+        readiness: Readiness::default(),
+    };
     cluster.see(one, healthy);
     cluster.settle();
 

@@ -2,8 +2,8 @@
 
 use crate::support::*;
 use crate::volumes::{change, database, in_use, reserved_mib, restore, retained, with_database};
-use cluster::agent::Seen;
 use cluster::*;
+use model::protocol::Seen;
 
 const SNAPSHOT: &str = "/nightly@1970-01-01T00:00:00.005Z";
 

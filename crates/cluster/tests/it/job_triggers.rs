@@ -2,8 +2,8 @@
 
 use crate::release_commands::{cluster, deploy, exit, job, n_runs, outcome, scale};
 use crate::support::{id, image};
-use cluster::agent::Seen;
 use cluster::*;
+use model::protocol::Seen;
 
 const MINUTE_MS: u64 = 60_000;
 

@@ -1,8 +1,8 @@
 //! Jobs: run by deployments and by schedules, never twice at once, and what becomes of who waits for them.
 
 use crate::support::{Cluster, app, id, image};
-use cluster::agent::Seen;
 use cluster::*;
+use model::protocol::Seen;
 
 const MINUTE_MS: u64 = 60_000;
 

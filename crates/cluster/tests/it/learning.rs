@@ -1,8 +1,8 @@
 //! What the scheduler learns of nodes on which nothing starts, and of apps that start nowhere.
 
 use crate::support::*;
-use cluster::agent::Seen;
 use cluster::*;
+use model::protocol::Seen;
 
 /// All agents obey once, and two seconds pass. On some nodes nothing starts, and some apps start nowhere.
 fn turn(cluster: &mut Cluster, bad: &[&str], broken: &[&str]) {

@@ -1,9 +1,9 @@
 //! New instances live for a while before they count; other health checks are passed before anybody is judged by them.
 
 use crate::support::*;
-use cluster::agent::{Observation, Seen};
 use cluster::apply::{DEADLINE_LABEL, ROLLBACK_LABEL};
 use cluster::*;
+use model::protocol::{Observation, Seen};
 
 /// How long a new instance lives before it counts, as long as nobody says otherwise.
 const MIN_LIVE_MS: u64 = 5_000;

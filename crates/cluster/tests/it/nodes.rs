@@ -2,8 +2,8 @@
 
 use crate::support::*;
 use cluster::OrphanReason::{Forgotten, NodeGone, NodeLost};
-use cluster::agent::{Observation, Seen};
 use cluster::*;
+use model::protocol::{Observation, Seen};
 
 fn name(text: &str) -> NodeId {
     NodeId::new(text)
@@ -206,7 +206,7 @@ fn what_a_lost_node_left_in_consul_is_nobodys_when_its_instances_are_given_up() 
     let entry = |state: &State, node: &str, app: &str| {
         let node = state.node(&name(node)).unwrap();
         let instance = state.instances_on(node).find(|it| it.app == id(app)).unwrap();
-        let agent = cluster::catalog::agent_text(node.description.agent);
+        let agent = model::catalog::agent_text(node.description.agent);
         let all = [
             ("ekiden-cluster", state.cluster().to_string()),
             ("ekiden-agent", agent),

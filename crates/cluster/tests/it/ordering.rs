@@ -1,9 +1,9 @@
 //! Deployments of several apps: in the order of their dependencies, and with an end in any case.
 
 use crate::support::*;
-use cluster::agent::Seen;
 use cluster::apply::{DEADLINE_LABEL, ROLLBACK_LABEL};
 use cluster::*;
+use model::protocol::Seen;
 
 fn after(mut spec: AppSpec, dependencies: &[&str]) -> AppSpec {
     spec.policy.dependencies = dependencies.iter().map(|it| PathId::parse(it).unwrap()).collect();

@@ -164,9 +164,10 @@ fn steps_of_a_plan_from_before_the_pause_are_passed_over() {
     // Its container is gone, and the next launch is due.
     for instance in cluster.state.instances().filter(|it| !it.is_wanted()).map(|it| it.id).collect::<Vec<_>>() {
         let node = cluster.state.instance(instance).unwrap().node.clone();
-        let seen = cluster::agent::Seen::Removed;
+        let seen = model::protocol::Seen::Removed;
         let judged_by = Timestamp::default();
-        let observations = vec![cluster::agent::Observation { instance, judged_by, trial: None, seen, evidence: None }];
+        let observations =
+            vec![model::protocol::Observation { instance, judged_by, trial: None, seen, evidence: None }];
         cluster.apply(Command::Report { node, observations, destroyed: Vec::new() }).unwrap();
     }
     let steps = plan(&cluster.state, &mut Agenda::everything(&cluster.state), Moment(cluster.now)).steps;

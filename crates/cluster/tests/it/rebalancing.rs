@@ -46,13 +46,13 @@ fn step_by_step(cluster: &mut Cluster, mut look: impl FnMut(&Cluster)) {
     loop {
         let todo = cluster.state.instances().find(is_due).cloned();
         let Some(todo) = todo else { return };
-        let running = agent::Seen::Running {
+        let running = protocol::Seen::Running {
             ip: None,
             health: Health::Healthy,
             checks: Vec::new(),
             readiness: Readiness::default(),
         };
-        cluster.see(todo.id, if todo.goal == Goal::Run { running } else { agent::Seen::Removed });
+        cluster.see(todo.id, if todo.goal == Goal::Run { running } else { protocol::Seen::Removed });
         look(cluster);
     }
 }

@@ -1,9 +1,9 @@
 //! Release commands: no instance of a version starts before its release command has succeeded.
 
 use crate::support::{Cluster, app, id, image};
-use cluster::agent::Seen;
 use cluster::level::LEVEL;
 use cluster::*;
+use model::protocol::Seen;
 
 pub(crate) const JOB: &str = "/shop/web-release";
 

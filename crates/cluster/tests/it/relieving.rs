@@ -1,9 +1,9 @@
 //! Instances of several apps that fail their health checks at once.
 
 use crate::support::*;
-use cluster::agent::Seen;
 use cluster::relief::PAUSE_MS;
 use cluster::*;
+use model::protocol::Seen;
 
 /// Agents see how instances are.
 fn see(cluster: &mut Cluster, instances: &[InstanceId], health: Health) {

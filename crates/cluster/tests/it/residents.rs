@@ -1,9 +1,9 @@
 //! Instances with persistent volumes: they come back to where their data is.
 
 use crate::support::*;
-use cluster::agent::Seen;
 use cluster::place::Reason;
 use cluster::*;
+use model::protocol::Seen;
 
 fn resident(n: u32) -> AppSpec {
     let mut spec = app("/db", n);

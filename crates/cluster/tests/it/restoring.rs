@@ -1,12 +1,11 @@
 //! A cluster that comes back from a backup: what agents make of it, and it of what they have.
 
 use crate::support::*;
+use agent_core::{Agent, Container, Done, Input, Listed, Listing, Maker, Output, Saved, Settings};
 use cluster::adoption::{Outlook, adoptions, foresee};
-use cluster::agent::{
-    Agent, Assignment, Container, Done, Input, Listed, Listing, Maker, Output, Saved, Seen, Settings,
-};
 use cluster::restored::first_entry;
 use cluster::*;
+use model::protocol::{Assignment, Seen};
 use std::collections::BTreeSet;
 
 /// When it is restored, by the calendar: a day after 2026 began.

@@ -1,8 +1,8 @@
 //! Secrets: who has which value, and who may change them.
 
 use crate::support::{Cluster, app, id, image};
-use cluster::agent::Assignment;
 use cluster::*;
+use model::protocol::Assignment;
 
 fn path(text: &str) -> PathId {
     PathId::parse(text).unwrap()
@@ -180,7 +180,7 @@ fn registries_are_shown_the_nearest_login_in_its_newest_value() {
     let instance = cluster.state.instance(cluster.wanted("/pay/api")[0]).unwrap();
     let order = Assignment { started: false, ..cluster.state.assignment(instance) };
     let due: Vec<&str> = cluster.state.due(&order).map(|it| it.name).collect();
-    assert_eq!(due, [cluster::secrets::LOGIN_NAME], "it comes with the assignment");
+    assert_eq!(due, [model::LOGIN_NAME], "it comes with the assignment");
 
     let mut other = with(api, "/docker-config");
     other.run.pull_secret = Some("db".to_owned());

@@ -1,9 +1,9 @@
 //! How an app is, in one word: each word forced, and what is said beside it.
 
 use crate::support::{Cluster, MIB, app, id, image};
-use cluster::agent::Seen;
 use cluster::status::{self, RULES, Status, Word};
 use cluster::*;
+use model::protocol::Seen;
 
 fn of(cluster: &Cluster, name: &str) -> Status {
     status::of(&cluster.state, cluster.app(name), Moment(cluster.now))

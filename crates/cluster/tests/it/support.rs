@@ -1,7 +1,7 @@
 //! A cluster without raft, disk or Docker: entries are applied at once, and agents do as they are told when asked to.
 
-use cluster::agent::{Observation, Seen};
 use cluster::*;
+use model::protocol::{Observation, Seen};
 use std::collections::BTreeMap;
 
 /// A mebibyte.

@@ -73,7 +73,7 @@ fn replacements() -> [fn(&mut Cluster); 5] {
         |it| drop(it.ask(Command::RestartApp { app: id("/db"), force: false }).unwrap()),
         |it| drop(it.put(image(it.app("/db").current.spec.clone(), &format!("db:{}", it.now))).unwrap()),
         |it| it.crash(*it.wanted("/db").last().unwrap()),
-        |it| it.see(*it.wanted("/db").last().unwrap(), agent::Seen::Removed),
+        |it| it.see(*it.wanted("/db").last().unwrap(), protocol::Seen::Removed),
         |it| {
             let instances = vec![*it.wanted("/db").last().unwrap()];
             it.ask(Command::Kill { instances, scale: false, force: false, wipe: false }).unwrap();

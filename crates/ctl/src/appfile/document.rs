@@ -7,8 +7,8 @@ use super::ports::unpublished;
 use super::release::release;
 use super::tree::{Data, Field, Node, Place};
 use crate::text;
-use api::definition::{BESIDE, nearest};
 use std::collections::BTreeSet;
+use wire::definition::{BESIDE, nearest};
 
 /// An app of a file, as Marathon's definition.
 #[derive(Clone, Debug)]

@@ -6,8 +6,8 @@ use super::names::{self, Name};
 use super::ports::is_on_named_network;
 use super::tree::{Data, Field, Node, Place};
 use super::units::{self, Of};
-use api::definition::{FIELDS, nearest};
 use std::collections::BTreeMap;
+use wire::definition::{FIELDS, nearest};
 
 /// What files and apps may be thought to have, and what does instead.
 const INSTEAD: [(&str, &str); 9] = [

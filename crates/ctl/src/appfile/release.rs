@@ -3,7 +3,7 @@
 use super::expand::{expand, put_in};
 use super::fault::Fault;
 use super::tree::{Data, Field, Node, Place};
-use api::definition::{APP_ONLY_PARAMETERS, ReleaseCommand};
+use wire::definition::{APP_ONLY_PARAMETERS, ReleaseCommand};
 
 /// What is the app's alone: how it is found, asked and replaced, and what it keeps.
 const OWN: [&str; 11] = [

@@ -1,8 +1,8 @@
 //! The JSON Schema of app files, for editors that complete and check what is typed.
 
 use super::names::{self, Name};
-use api::definition;
 use serde_json::{Map, Value, json};
+use wire::definition;
 
 /// Draft 7 is what editors' YAML plugins know best.
 const DRAFT: &str = "http://json-schema.org/draft-07/schema#";
@@ -131,8 +131,8 @@ fn either(schemas: &[Value]) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use api::definition::{BESIDE, FIELDS};
     use std::collections::BTreeSet;
+    use wire::definition::{BESIDE, FIELDS};
 
     /// The names in the maps of a schema, at any depth.
     fn names_in(schema: &Value) -> BTreeSet<&str> {

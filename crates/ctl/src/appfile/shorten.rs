@@ -6,12 +6,12 @@
 use super::expand::{JOB, JOB_TERMS, expand};
 use super::ports::unpublished;
 use super::tree::{Node, Place};
-use api::definition;
-use api::from_wire::Problems;
-use api::v2;
 use serde::ser::{Serialize, SerializeMap as _, SerializeSeq as _, Serializer};
 use serde_json::{Map, Value, json};
 use serde_saphyr::{FlowMap, FlowSeq};
+use wire::definition;
+use wire::from_wire::Problems;
+use wire::v2;
 
 type Fields = Map<String, Value>;
 

@@ -355,7 +355,7 @@ fn goes_and_comes(definition: &Value) {
 
 #[test]
 fn every_definition_of_the_tests_goes_into_short_forms_and_comes_back() {
-    let definitions = api::testing::definitions();
+    let definitions = wire::testing::definitions();
     assert!(definitions.len() > 500);
     definitions.iter().for_each(goes_and_comes);
 }

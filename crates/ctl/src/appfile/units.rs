@@ -53,7 +53,7 @@ pub(super) fn seconds(node: &Node) -> Result<Number, String> {
 
 /// The same of a text.
 pub(super) fn whole_seconds(text: &str) -> Result<Number, String> {
-    let time = api::time::parse_duration(text)?;
+    let time = wire::time::parse_duration(text)?;
     if time != Duration::from_secs(time.as_secs()) {
         return Err(format!("`{text}` has a part of a second: whole ones are counted"));
     }

@@ -9,11 +9,11 @@ use super::secrets::Secrets;
 use super::variables::{Lookup, Variable};
 use super::yaml::Annotations;
 use crate::appfile::{Data, Field, Node, Place};
-use api::definition::nearest;
 use serde_json::{Map, Value, json};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use wire::definition::nearest;
 
 /// What all services of a file share.
 pub(super) struct Project<'a> {

@@ -17,9 +17,9 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
 use crate::verbs::rollback;
-use api::v2::AppInfo;
 use clap::Subcommand;
 use serde_json::Value;
+use wire::v2::AppInfo;
 
 /// What is to be done with apps.
 #[derive(Clone, Debug, Subcommand)]
@@ -85,15 +85,15 @@ impl App {
     }
 }
 
-pub(super) use update::assigned;
+pub(crate) use update::assigned;
 
 /// The path of an app's resource, from its id as typed.
-pub(super) fn path(id: &str) -> String {
+pub(crate) fn path(id: &str) -> String {
     format!("/v2/apps{}", text::app_id(id))
 }
 
 /// An app as it is now, and as it was printed.
-pub(super) async fn fetch(session: &Session<'_>, id: &str) -> Result<(AppInfo, Value)> {
-    let (single, mut value) = session.ask::<api::v2::AppSingle>(Request::get(path(id))).await?;
+pub(crate) async fn fetch(session: &Session<'_>, id: &str) -> Result<(AppInfo, Value)> {
+    let (single, mut value) = session.ask::<wire::v2::AppSingle>(Request::get(path(id))).await?;
     Ok((single.app, value["app"].take()))
 }

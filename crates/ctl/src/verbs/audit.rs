@@ -5,8 +5,8 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::{Cell, Tone};
 use crate::text;
-use api::v3;
 use clap::Args;
+use wire::v3;
 
 /// Who changed something, or was not let, as all servers have written it down.
 #[derive(Clone, Debug, Args)]

@@ -6,8 +6,8 @@ use crate::session::Session;
 use crate::table::Tone;
 use crate::text;
 use crate::verbs::change;
-use api::v3;
 use clap::{Args, Subcommand};
+use wire::v3;
 
 /// What is to be done with the guard.
 #[derive(Clone, Debug, Subcommand)]

@@ -8,10 +8,10 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::Tone;
 use crate::text;
-use api::v2::{AppInfo, AppSingle, DeploymentResult};
-use api::v3::{Deployment, Provenance};
 use serde_json::{Value, json};
 use std::time::Duration;
+use wire::v2::{AppInfo, AppSingle, DeploymentResult};
+use wire::v3::{Deployment, Provenance};
 
 /// A change that the cluster has accepted.
 #[derive(Clone, Debug)]

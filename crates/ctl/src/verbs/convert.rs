@@ -59,7 +59,7 @@ impl Convert {
 }
 
 /// An app file of these apps, said in short forms; where all are in one group, that is its project.
-pub(super) fn native(apps: Vec<(String, Map<String, Value>)>) -> Value {
+pub(crate) fn native(apps: Vec<(String, Map<String, Value>)>) -> Value {
     let group = |id: &str| id.rsplit_once('/').map(|it| it.0.to_owned()).unwrap_or_default();
     let first = apps.first().map(|it| group(&it.0)).unwrap_or_default();
     let is_project = !first.is_empty() && apps.iter().all(|it| group(&it.0) == first);

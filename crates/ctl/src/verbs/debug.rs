@@ -8,9 +8,9 @@ use crate::error::{Error, Kind, Result};
 use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
-use api::v3::Explanation;
 use clap::Subcommand;
 use serde_json::Value;
+use wire::v3::Explanation;
 
 /// What is to be known of what waits.
 #[derive(Clone, Debug, Subcommand)]

@@ -6,12 +6,12 @@ use crate::error::{Kind, Result};
 use crate::order::{Order, Wanted};
 use crate::remote::Request;
 use crate::session::Session;
-use api::v2::{AppSingle, DeploymentResult};
-use api::v3::Deployed;
 use clap::Args;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
+use wire::v2::{AppSingle, DeploymentResult};
+use wire::v3::Deployed;
 
 /// Make apps as their files say: create them, update them, or leave them as they are.
 #[derive(Clone, Debug, Args)]
@@ -94,12 +94,12 @@ impl Deploy {
 }
 
 /// Asks for apps in one deployment, which is carried out once under this name.
-pub(super) fn request(body: &Map<String, Value>, key: String) -> Request {
+pub(crate) fn request(body: &Map<String, Value>, key: String) -> Request {
     Request::post("/v3/deploy", Value::Object(body.clone()).to_string()).once(key)
 }
 
 /// A name that no other change has: what breaks on the way can be sent again, and is carried out once.
-pub(super) fn random_key() -> String {
+pub(crate) fn random_key() -> String {
     // The standard library seeds these from the system's random numbers.
     let half = || RandomState::new().hash_one(());
     format!("{:016x}{:016x}", half(), half())

@@ -56,7 +56,7 @@ impl Deployment {
 /// The apps of a deployment that is under way.
 async fn affected(session: &Session<'_>, id: &str) -> Result<Vec<String>> {
     let request = Request::get(format!("/v3/deployments/{id}"));
-    let (it, _) = session.ask::<api::v3::Deployment>(request).await.map_err(|err| match err.kind {
+    let (it, _) = session.ask::<wire::v3::Deployment>(request).await.map_err(|err| match err.kind {
         Kind::NotFound => err.hint("`ekiden deployment list` shows which are under way"),
         _ => err,
     })?;

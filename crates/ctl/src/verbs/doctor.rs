@@ -9,10 +9,10 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::{Table, Tone};
 use crate::text;
-use api::{v2, v3};
 use clap::Args;
 use examine::{Finding, Mark, Seen, examine};
 use serde::de::DeserializeOwned;
+use wire::{v2, v3};
 
 /// Look at everything that can be wrong with the cluster, and say what to do about it.
 #[derive(Clone, Debug, Args)]

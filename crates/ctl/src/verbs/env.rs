@@ -11,10 +11,10 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::Cell;
 use crate::text;
-use api::v2::DeploymentResult;
-use api::v3;
 use clap::Subcommand;
 use serde_json::{Value, json};
+use wire::v2::DeploymentResult;
+use wire::v3;
 
 /// What is to be done with environments.
 #[derive(Clone, Debug, Subcommand)]
@@ -43,12 +43,12 @@ impl Env {
 }
 
 /// Where an environment is found.
-pub(super) fn url(path: &str) -> String {
+pub(crate) fn url(path: &str) -> String {
     format!("/v3/environments{path}")
 }
 
 /// Prints those environments whose path begins so.
-pub(super) async fn list(session: &mut Session<'_>, inside: &str, nothing: &str) -> Result<()> {
+pub(crate) async fn list(session: &mut Session<'_>, inside: &str, nothing: &str) -> Result<()> {
     let (list, value) = session.ask::<v3::EnvironmentList>(Request::get("/v3/environments")).await?;
     let row = |session: &Session<'_>, it: &v3::Environment| -> Vec<Cell> {
         let until = if it.ending { "it is ending" } else { it.until.as_deref().unwrap_or("-") };
@@ -68,7 +68,7 @@ pub(super) async fn list(session: &mut Session<'_>, inside: &str, nothing: &str)
 }
 
 /// Prints the apps of an environment, and where they are found.
-pub(super) async fn show(session: &mut Session<'_>, path: &str) -> Result<()> {
+pub(crate) async fn show(session: &mut Session<'_>, path: &str) -> Result<()> {
     let (environment, value) = session.ask::<v3::Environment>(Request::get(url(path))).await?;
     if session.is_json() {
         return session.json(&value);
@@ -87,13 +87,13 @@ pub(super) async fn show(session: &mut Session<'_>, path: &str) -> Result<()> {
 }
 
 /// Makes an environment, or changes it; returns what is deployed for that.
-pub(super) async fn put(session: &Session<'_>, path: &str, body: &v3::EnvironmentRequest) -> Result<Vec<Accepted>> {
+pub(crate) async fn put(session: &Session<'_>, path: &str, body: &v3::EnvironmentRequest) -> Result<Vec<Accepted>> {
     let (answer, _) = session.ask::<Value>(Request::put(url(path), json!(body).to_string())).await?;
     Ok(accepted(&answer))
 }
 
 /// Ends an environment, and waits for that where it is wanted.
-pub(super) async fn end(session: &mut Session<'_>, path: &str, wait: &Wait) -> Result<()> {
+pub(crate) async fn end(session: &mut Session<'_>, path: &str, wait: &Wait) -> Result<()> {
     let answer = session.download(&Request::delete(url(path))).await?;
     let accepted = accepted(&serde_json::from_slice(&answer).unwrap_or_default());
     if accepted.is_empty() {
@@ -104,7 +104,7 @@ pub(super) async fn end(session: &mut Session<'_>, path: &str, wait: &Wait) -> R
 }
 
 /// What a deployment changes; nothing where there is none.
-pub(super) fn accepted(answer: &Value) -> Vec<Accepted> {
+pub(crate) fn accepted(answer: &Value) -> Vec<Accepted> {
     let Ok(v3::Deployed { deployment, .. }) = serde_json::from_value(answer.clone()) else { return Vec::new() };
     let changes = deployment.changes.into_iter().map(|it| {
         let did = match it.action.as_str() {

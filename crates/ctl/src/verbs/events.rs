@@ -6,9 +6,9 @@ use crate::session::Session;
 use crate::sse::Event;
 use crate::stream::Stream;
 use crate::text;
-use api::v3;
 use clap::Args;
 use serde_json::Value;
+use wire::v3;
 
 /// Print what happened, one event a line.
 #[derive(Clone, Debug, Args)]
@@ -16,7 +16,7 @@ use serde_json::Value;
 pub struct Events {
     /// Only what is about this app, pod or group, or about what is in it
     #[arg(value_parser = text::id)]
-    pub(super) id: Option<String>,
+    pub(crate) id: Option<String>,
     /// Print what happens from now on, until Ctrl-C; without it, what is remembered
     #[arg(short, long)]
     follow: bool,

@@ -5,8 +5,6 @@ use crate::remote::{Request, Socket};
 use crate::session::Session;
 use crate::terminal::{self, Raw};
 use crate::text;
-use api::v2;
-use api::v3::{ExecEnd, TerminalSize};
 use clap::Args;
 use futures::{SinkExt, StreamExt};
 use std::io::{ErrorKind, Read};
@@ -15,6 +13,8 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Message;
+use wire::v2;
+use wire::v3::{ExecEnd, TerminalSize};
 
 /// A server that was not heard of for so long is gone.
 const SILENCE_MAX: Duration = Duration::from_mins(1);
@@ -28,7 +28,7 @@ const CHUNK_BYTES: usize = 16 << 10;
 pub struct Exec {
     /// An app, of which the newest healthy instance is taken, or a task's id, or the end of one
     #[arg(value_name = "APP|TASK", value_parser = text::id)]
-    pub(super) id: String,
+    pub(crate) id: String,
     /// Of a pod: in this container
     #[arg(short, long, value_name = "NAME")]
     container: Option<String>,

@@ -6,11 +6,11 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
 use crate::verbs::change::evidence_lines;
-use api::codes::Code;
-use api::v3::{Account, Evidence, Explanation};
 use clap::Args;
 use serde_json::{Value, json};
 use std::fmt::Write as _;
+use wire::codes::Code;
+use wire::v3::{Account, Evidence, Explanation};
 
 /// So many nodes are named; the others decline for the same reasons.
 const NODES_MAX: usize = 10;
@@ -21,7 +21,7 @@ pub struct Explain {
     /// An app or a pod such as /demo/web, a deployment's or an instance's id, a node's name, or the code of an error
     /// such as E0142, for which no server is asked
     #[arg(value_name = "WHAT", value_parser = text::id)]
-    pub(super) id: String,
+    pub(crate) id: String,
 }
 
 /// What a name may be the name of.
@@ -93,7 +93,7 @@ fn error(session: &mut Session<'_>, code: Code) -> Result<()> {
 }
 
 /// Everything about an app: how it is, why, what nodes lack, what would help.
-pub(super) fn app(session: &Session<'_>, it: &Explanation) -> String {
+pub(crate) fn app(session: &Session<'_>, it: &Explanation) -> String {
     let how = session.paint(status::tone(&it.how.status), &status::said(&it.how));
     let since = text::age(session.now_ms(), &it.how.since);
     let mut page = Page(format!("{}  {how}  since {since}\n", text::line(&it.app)));

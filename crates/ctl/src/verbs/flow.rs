@@ -5,9 +5,9 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::Cell;
 use crate::text;
-use api::v3;
 use clap::Args;
 use std::time::Duration;
+use wire::v3;
 
 /// Say how long changes take until customers have them, and where that time goes.
 #[derive(Clone, Debug, Args)]

@@ -11,9 +11,9 @@ mod versions;
 use crate::error::Result;
 use crate::session::Session;
 use crate::text;
-use api::v2::{AppInfo, PodStatus};
 use clap::Subcommand;
 use serde::Deserialize;
+use wire::v2::{AppInfo, PodStatus};
 
 /// What is to be done with groups.
 #[derive(Clone, Debug, Subcommand)]

@@ -8,14 +8,14 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 /// Prints a definition as it was: what stands at the path of a version.
-pub(super) async fn definition(session: &mut Session<'_>, path: String) -> Result<()> {
+pub(crate) async fn definition(session: &mut Session<'_>, path: String) -> Result<()> {
     let (_, value) = session.ask::<Value>(Request::get(path)).await?;
     session.json(&value)
 }
 
 /// Prints a table of these versions, the newest first, of which one is `current`. `path` leads to a version; each is
 /// shown in `columns` by its `cells`.
-pub(super) async fn table<T: DeserializeOwned>(
+pub(crate) async fn table<T: DeserializeOwned>(
     session: &mut Session<'_>,
     versions: &[String],
     current: &str,

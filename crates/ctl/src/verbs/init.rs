@@ -4,7 +4,7 @@ mod begin;
 mod compose;
 mod dockerfile;
 mod folder;
-pub(super) mod project;
+pub(crate) mod project;
 
 use crate::error::{Error, Kind, Result};
 use crate::file;

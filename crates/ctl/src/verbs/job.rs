@@ -6,8 +6,8 @@ mod show;
 use crate::error::Result;
 use crate::session::Session;
 use crate::table::{Cell, Tone};
-use api::v3::JobRun;
 use clap::Subcommand;
+use wire::v3::JobRun;
 
 /// What is to be done with jobs.
 #[derive(Clone, Debug, Subcommand)]

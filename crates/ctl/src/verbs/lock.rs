@@ -4,9 +4,9 @@ use crate::error::{Error, Kind, Result};
 use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
-use api::v3;
 use clap::Args;
 use serde_json::{Value, json};
+use wire::v3;
 
 /// Keep others from changing an app, a pod, or a group and everything in it.
 #[derive(Clone, Debug, Args)]
@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 pub struct Lock {
     /// The app, pod or group, such as /staging; / is everything
     #[arg(value_parser = text::id)]
-    pub(super) id: String,
+    pub(crate) id: String,
     #[command(flatten)]
     terms: Terms,
 }
@@ -40,7 +40,7 @@ pub(crate) struct Terms {
 
 /// A duration that the server will read.
 pub(crate) fn lasts(typed: &str) -> Result<String, String> {
-    api::time::parse_duration(typed).map(|_| typed.to_owned())
+    wire::time::parse_duration(typed).map(|_| typed.to_owned())
 }
 
 impl Terms {

@@ -5,15 +5,15 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::{Cell, Tone};
 use crate::text;
-use api::v3;
 use clap::Args;
+use wire::v3;
 
 /// List what is locked or pinned: by whom, until when, and why.
 #[derive(Clone, Debug, Args)]
 pub struct Locks {
     /// Only what is in the way of a change of this app, pod or group
     #[arg(value_parser = text::id)]
-    pub(super) id: Option<String>,
+    pub(crate) id: Option<String>,
 }
 
 impl Locks {

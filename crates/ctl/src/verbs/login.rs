@@ -4,9 +4,9 @@ use crate::error::{Error, Kind, Result};
 use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
-use api::v3;
 use clap::Args;
 use std::time::{Duration, Instant};
+use wire::v3;
 
 /// Log in by your company's identity provider: it prints an address and a code, and waits until you have typed that there,
 /// in any browser. You are known to this cluster until the login is over, or `ekiden logout` ends it.

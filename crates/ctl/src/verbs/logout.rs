@@ -4,8 +4,8 @@ use crate::error::{Error, Kind, Result};
 use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
-use api::v3;
 use clap::Args;
+use wire::v3;
 
 /// End your login: its token is good for nothing any more, and forgotten here.
 #[derive(Clone, Debug, Args)]

@@ -7,9 +7,9 @@ use crate::sse::Event;
 use crate::stream::Stream;
 use crate::table::Tone;
 use crate::text;
-use api::v3::{LogLines, LoggedLine};
 use clap::Args;
 use serde_json::{Value, json};
+use wire::v3::{LogLines, LoggedLine};
 
 /// Who follows sees so many lines from before.
 const TAIL_WHEN_FOLLOWING: &str = "100";
@@ -23,7 +23,7 @@ const TONES: [Tone; 4] = [Tone::Good, Tone::Busy, Tone::Bad, Tone::Plain];
 pub struct Logs {
     /// The app, pod or group, such as /demo/web
     #[arg(value_parser = text::id, required_unless_present_any = ["deployment", "instances"])]
-    pub(super) id: Option<String>,
+    pub(crate) id: Option<String>,
     /// Also print what comes from now on, until Ctrl-C
     #[arg(short, long)]
     follow: bool,
@@ -217,7 +217,7 @@ fn tone(known: &mut Vec<String>, it: &LoggedLine) -> Tone {
 }
 
 /// Says so where nothing of this name is there, whose lines or measurements they might have been.
-pub(super) async fn exists(session: &Session<'_>, id: &str) -> Result<()> {
+pub(crate) async fn exists(session: &Session<'_>, id: &str) -> Result<()> {
     let id = text::app_id(id);
     for kind in ["apps", "pods", "groups"] {
         if session.ask_if_there::<Value>(Request::get(format!("/v2/{kind}{id}"))).await?.is_some() {

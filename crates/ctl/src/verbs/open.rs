@@ -11,7 +11,7 @@ use clap::Args;
 pub struct Open {
     /// An app or a group such as /demo/web, or a deployment's id; without one, the page of all apps
     #[arg(value_parser = text::id)]
-    pub(super) id: Option<String>,
+    pub(crate) id: Option<String>,
     /// The page of this node
     #[arg(long, value_name = "NODE", conflicts_with = "id", value_parser = text::id)]
     node: Option<String>,

@@ -6,8 +6,8 @@ mod remove;
 
 use crate::error::{Error, Kind, Result};
 use crate::session::Session;
-use api::v3;
 use clap::Subcommand;
+use wire::v3;
 
 /// What is to be done with orphans.
 #[derive(Clone, Debug, Subcommand)]

@@ -11,7 +11,7 @@ use clap::Args;
 pub struct Pin {
     /// The app or pod, such as /demo/web
     #[arg(value_parser = text::id)]
-    pub(super) id: String,
+    pub(crate) id: String,
     #[command(flatten)]
     terms: Terms,
 }

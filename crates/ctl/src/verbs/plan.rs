@@ -7,10 +7,10 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::Tone;
 use crate::text;
-use api::v3::{Plan as Answer, PlannedApp};
 use clap::Args;
 use serde_json::Value;
 use std::fmt::Write as _;
+use wire::v3::{Plan as Answer, PlannedApp};
 
 /// Say what a deploy would do, and change nothing.
 #[derive(Clone, Debug, Args)]
@@ -56,7 +56,7 @@ impl Plan {
 }
 
 /// What would happen, in lines.
-pub(super) fn print(session: &Session<'_>, plan: &Answer) -> String {
+pub(crate) fn print(session: &Session<'_>, plan: &Answer) -> String {
     let mut said = String::new();
     for it in &plan.apps {
         let _ = writeln!(said, "{}", app(session, it));

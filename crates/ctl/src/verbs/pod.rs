@@ -15,9 +15,9 @@ use crate::session::Session;
 use crate::table::Tone;
 use crate::text;
 use crate::verbs::change::Accepted;
-use api::v2::{DeploymentResult, Pod as Definition, PodStatus};
 use clap::Subcommand;
 use serde_json::Value;
+use wire::v2::{DeploymentResult, Pod as Definition, PodStatus};
 
 /// What is to be done with pods.
 #[derive(Clone, Debug, Subcommand)]
@@ -71,14 +71,14 @@ async fn fetch(session: &Session<'_>, id: &str) -> Result<(PodStatus, Value)> {
 }
 
 /// What was accepted; the deployment stands beside the answer, and not in it.
-pub(super) fn accepted(session: &Session<'_>, id: &str, version: &str, did: &'static str) -> Accepted {
+pub(crate) fn accepted(session: &Session<'_>, id: &str, version: &str, did: &'static str) -> Accepted {
     let deployment_id = session.take_deployment().unwrap_or_default();
     let result = DeploymentResult { deployment_id, version: version.to_owned() };
     Accepted::new(text::app_id(id), result, did)
 }
 
 /// How many instances are stable, of how many.
-pub(super) fn counts(pod: &PodStatus) -> String {
+pub(crate) fn counts(pod: &PodStatus) -> String {
     let stable = pod.instances.iter().filter(|it| it.status == "STABLE").count();
     format!("{stable}/{}", pod.spec.scaling.instances)
 }
@@ -98,6 +98,6 @@ fn word(status: &str) -> (String, Tone) {
 
 /// The images of a definition, in its containers' order.
 fn images(pod: &Definition) -> String {
-    let image = |it: &api::v2::PodContainer| it.image.as_ref().map_or("-".to_owned(), |it| it.id.clone());
+    let image = |it: &wire::v2::PodContainer| it.image.as_ref().map_or("-".to_owned(), |it| it.id.clone());
     pod.containers.iter().map(image).collect::<Vec<_>>().join(",")
 }

@@ -8,9 +8,9 @@ mod show;
 use crate::error::Result;
 use crate::session::Session;
 use crate::text;
-use api::v2::Number;
-use api::v3;
 use clap::Subcommand;
+use wire::v2::Number;
+use wire::v3;
 
 /// What is to be done with run policies.
 #[derive(Clone, Debug, Subcommand)]

@@ -15,9 +15,9 @@ use crate::session::Session;
 use crate::text;
 use crate::verbs::change::{self, Wait};
 use crate::verbs::env;
-use api::v3::{CopyRequest, EnvironmentRequest};
 use clap::{Args, Subcommand};
 use std::collections::BTreeMap;
+use wire::v3::{CopyRequest, EnvironmentRequest};
 
 /// What is to be done with previews.
 #[derive(Clone, Debug, Subcommand)]
@@ -95,7 +95,7 @@ impl Place {
     async fn group(&self, session: &Session<'_>) -> Result<String> {
         let caller = match self.group {
             Some(_) => None,
-            None => session.ask_if_there::<api::v3::Session>(Request::get("/v3/session")).await?,
+            None => session.ask_if_there::<wire::v3::Session>(Request::get("/v3/session")).await?,
         };
         Ok(self.group_in_scope(caller.and_then(|(it, _)| it.scope).as_deref()))
     }

@@ -6,9 +6,9 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::{Cell, Table};
 use crate::text;
-use api::v2::{Queue as List, QueueItem};
-use api::v3::{AppSummaryList, Explanation};
 use clap::Args;
+use wire::v2::{Queue as List, QueueItem};
+use wire::v3::{AppSummaryList, Explanation};
 
 /// Of so many apps it is said at once why they wait; of more each can be asked for.
 const EXPLAINED_MAX: usize = 10;
@@ -18,7 +18,7 @@ const EXPLAINED_MAX: usize = 10;
 pub struct Queue {
     /// Only this app or pod
     #[arg(value_parser = text::id)]
-    pub(super) app: Option<String>,
+    pub(crate) app: Option<String>,
 }
 
 impl Queue {
@@ -40,7 +40,7 @@ impl Queue {
 }
 
 /// Prints what waits, or only this of it, and returns the paths that people want to know more of.
-pub(super) async fn list(session: &mut Session<'_>, only: Option<&str>) -> Result<Vec<String>> {
+pub(crate) async fn list(session: &mut Session<'_>, only: Option<&str>) -> Result<Vec<String>> {
     let only = only.map(text::app_id);
     if session.is_json() {
         // Programs get the queue as Marathon's users know it.

@@ -5,10 +5,10 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::Tone;
 use crate::text;
-use api::v3;
 use clap::Args;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
+use wire::v3;
 
 const PATH: &str = "/v3/rebalance";
 
@@ -26,7 +26,7 @@ pub struct Rebalance {
     #[arg(long, conflicts_with_all = ["dry_run", "cancel"])]
     no_wait: bool,
     /// Wait for so long at most; the instances go on moving
-    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = api::time::parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = wire::time::parse_duration)]
     timeout: Duration,
 }
 

@@ -12,9 +12,9 @@ use crate::file;
 use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
-use api::v3::{Release as Made, ReleaseContent};
 use clap::Subcommand;
 use serde_json::Value;
+use wire::v3::{Release as Made, ReleaseContent};
 
 /// What is to be done with releases.
 #[derive(Clone, Debug, Subcommand)]
@@ -45,7 +45,7 @@ impl Release {
 }
 
 /// Finds a release by its name, or by its project and its name: `pay/1.4.0`. Without a project it is that of the app file here.
-pub(super) async fn get(session: &Session<'_>, typed: &str) -> Result<(Made, Value)> {
+pub(crate) async fn get(session: &Session<'_>, typed: &str) -> Result<(Made, Value)> {
     let name = typed.trim_matches('/');
     let path = if name.contains('/') { text::app_id(name) } else { format!("{}/{name}", project_here(session)?) };
     session.ask::<Made>(Request::get(format!("/v3/releases{path}"))).await
@@ -65,7 +65,7 @@ fn project(text: &str, environment: Option<&str>) -> String {
 }
 
 /// The apps of a release as they are to be in an environment, each with the release's image.
-pub(super) fn apps_of(content: &ReleaseContent, environment: Option<&str>) -> Result<Vec<App>> {
+pub(crate) fn apps_of(content: &ReleaseContent, environment: Option<&str>) -> Result<Vec<App>> {
     // Where the file says of none what is different, all are the same.
     let environment = environment.filter(|_| appfile::has_environments(&content.file));
     let wish = Wish { environment: environment.map(str::to_owned), images: Vec::new() };

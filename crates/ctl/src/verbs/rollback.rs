@@ -6,9 +6,9 @@ use crate::session::Session;
 use crate::text;
 use crate::verbs::change::{self, Accepted, UNCHANGED, Wait};
 use crate::verbs::lock::{Terms, tell};
-use api::v3;
 use clap::Args;
 use serde_json::json;
+use wire::v3;
 
 /// Roll an app or a whole project back, and pin it so that the next CI job does not redeploy the bad version.
 #[derive(Clone, Debug, Args)]
@@ -16,7 +16,7 @@ use serde_json::json;
 pub struct Rollback {
     /// The app, pod or group, such as /shop/web or /shop
     #[arg(value_parser = text::id)]
-    pub(super) id: String,
+    pub(crate) id: String,
     /// The version to go back to, as `ekiden app versions` lists them; without it the last one that had another definition
     /// and went well
     #[arg(long, value_name = "VERSION")]

@@ -12,13 +12,13 @@ use crate::text;
 use crate::verbs::change::{self, Accepted, Wait};
 use crate::verbs::logs::Logs;
 use crate::verbs::{deploy, env};
-use api::v2::{AppSingle, DeploymentResult};
-use api::v3::{AppSummary, Deployed, Deployment, EnvironmentList, EnvironmentRequest, JobRun};
 use clap::Args;
 use output::Output;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 use std::time::Duration;
+use wire::v2::{AppSingle, DeploymentResult};
+use wire::v3::{AppSummary, Deployed, Deployment, EnvironmentList, EnvironmentRequest, JobRun};
 
 /// What ran can be looked at for so much longer, where nobody waited for it.
 const KEPT: Duration = Duration::from_hours(24);
@@ -35,7 +35,7 @@ const QUIET_POLLS: u32 = 50;
 pub struct Run {
     /// The job, or the app whose image, environment and secrets the command gets
     #[arg(value_parser = text::id)]
-    pub(super) id: String,
+    pub(crate) id: String,
     /// The command and its arguments, behind `--`
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<String>,
@@ -46,7 +46,7 @@ pub struct Run {
     #[arg(short = 'e', long = "env", value_name = "NAME=VALUE", requires = "command", value_parser = variable)]
     variables: Vec<(String, String)>,
     /// The command has failed when it takes longer
-    #[arg(long, value_name = "TIME", default_value = "1h", requires = "command", value_parser = api::time::parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "1h", requires = "command", value_parser = wire::time::parse_duration)]
     timeout: Duration,
     /// Do not wait for its end
     #[arg(short, long)]

@@ -16,7 +16,7 @@ use serde_json::Value;
 
 /// Returns the command with its app id resolved. The id stays as typed if it starts with `/`, if something has exactly
 /// that id, or if the project has no such app.
-pub(super) async fn resolve(mut verb: Verb, session: &Session<'_>) -> Verb {
+pub(crate) async fn resolve(mut verb: Verb, session: &Session<'_>) -> Verb {
     let takes_groups = matches!(
         verb,
         Verb::Status(_)

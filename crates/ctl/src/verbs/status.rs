@@ -5,12 +5,12 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::{Card, Cell, Table, Tone};
 use crate::text;
-use api::v2::LeaderInfo;
-use api::v3::{AppStatus, AppSummary, AppSummaryList, Node, NodeList};
 use clap::Args;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use wire::v2::LeaderInfo;
+use wire::v3::{AppStatus, AppSummary, AppSummaryList, Node, NodeList};
 
 /// More than so many that need attention are counted, not listed; `-o wide` lists them all.
 const LISTED_MAX: usize = 30;
@@ -20,7 +20,7 @@ const LISTED_MAX: usize = 30;
 pub struct Status {
     /// Only this app or pod, such as /demo/web, or of all apps those in this group
     #[arg(value_parser = text::id)]
-    pub(super) id: Option<String>,
+    pub(crate) id: Option<String>,
 }
 
 impl Status {
@@ -177,7 +177,7 @@ fn one(session: &mut Session<'_>, app: &AppSummary, value: &Value) -> Result<()>
 }
 
 /// The images that an app's instances run, followed by the desired one if none runs that.
-pub(super) fn images(app: &AppSummary) -> String {
+pub(crate) fn images(app: &AppSummary) -> String {
     let (desired, running) = (app.image.as_deref().unwrap_or("-"), &app.running_images);
     match &running[..] {
         [] => desired.to_owned(),
@@ -187,14 +187,14 @@ pub(super) fn images(app: &AppSummary) -> String {
 }
 
 /// Describes the instances that run an earlier version although no deployment is replacing them.
-pub(super) fn outdated(app: &AppSummary) -> Option<String> {
+pub(crate) fn outdated(app: &AppSummary) -> Option<String> {
     let n = app.instances.outdated as usize;
     (n > 0 && app.deployment.is_none()).then(|| format!("{} on an old version", text::count(n, "instance")))
 }
 
 /// Whether the desired version cannot start because a job, such as its release command, has not succeeded. The status's
 /// reason names the job.
-pub(super) fn is_blocked(app: &AppSummary) -> bool {
+pub(crate) fn is_blocked(app: &AppSummary) -> bool {
     match app.how.status.as_str() {
         "running" | "idle" => app.how.reason.is_some(),
         "failed" => app.job.is_none(),
@@ -203,7 +203,7 @@ pub(super) fn is_blocked(app: &AppSummary) -> bool {
 }
 
 /// An app's status in a list, with a mention of instances that were left on an old version.
-pub(super) fn list_cell(app: &AppSummary) -> Cell {
+pub(crate) fn list_cell(app: &AppSummary) -> Cell {
     match outdated(app) {
         _ if is_blocked(app) => Cell::toned(said(&app.how), Tone::Bad),
         Some(_) => Cell::toned(format!("{} (old version)", said(&app.how)), Tone::Bad),
@@ -212,32 +212,32 @@ pub(super) fn list_cell(app: &AppSummary) -> Cell {
 }
 
 /// What says more of an app that is not as it should be.
-pub(super) fn next(app: &AppSummary) -> Option<String> {
+pub(crate) fn next(app: &AppSummary) -> Option<String> {
     Trouble::of_app(app).map(|it| it.next())
 }
 
 /// How apps and pods are, by id, of all in a group.
-pub(super) async fn in_group(session: &Session<'_>, group: &str) -> Result<BTreeMap<String, AppStatus>> {
+pub(crate) async fn in_group(session: &Session<'_>, group: &str) -> Result<BTreeMap<String, AppStatus>> {
     let request = Request::get("/v3/apps").with("group", text::app_id(group));
     let (list, _) = session.ask::<AppSummaryList>(request).await?;
     Ok(list.apps.into_iter().map(|it| (it.id, it.how)).collect())
 }
 
 /// An app or a pod in short, and as it was printed.
-pub(super) async fn summary(session: &Session<'_>, id: &str) -> Result<(AppSummary, Value)> {
+pub(crate) async fn summary(session: &Session<'_>, id: &str) -> Result<(AppSummary, Value)> {
     session.ask::<AppSummary>(Request::get(format!("/v3/apps{}", text::app_id(id)))).await
 }
 
 /// `/demo/web  degraded: 2 of 3  3/3 running, 2 healthy`, and no field yet.
-pub(super) fn card(app: &AppSummary) -> Card {
+pub(crate) fn card(app: &AppSummary) -> Card {
     let there = &app.instances;
     let healthy = if there.checked { format!(", {} healthy", there.healthy) } else { String::new() };
     Card::new(&app.id, vec![cell(&app.how), format!("{}/{} running{healthy}", there.running, there.wanted).into()])
 }
 
 /// `14, next try in 12 s`; none where there is nothing to say.
-pub(super) fn restarts(session: &Session<'_>, how: &AppStatus) -> Option<String> {
-    let next = how.next_retry_at.as_deref().and_then(api::time::parse);
+pub(crate) fn restarts(session: &Session<'_>, how: &AppStatus) -> Option<String> {
+    let next = how.next_retry_at.as_deref().and_then(wire::time::parse);
     let next = next.map(|it| format!("next try in {} s", it.0.saturating_sub(session.now_ms()).div_ceil(1000)));
     let n = (how.restarts > 0).then(|| how.restarts.to_string());
     let parts: Vec<String> = n.into_iter().chain(next).collect();
@@ -245,7 +245,7 @@ pub(super) fn restarts(session: &Session<'_>, how: &AppStatus) -> Option<String>
 }
 
 /// `waiting: memory`
-pub(super) fn said(how: &AppStatus) -> String {
+pub(crate) fn said(how: &AppStatus) -> String {
     match &how.reason {
         Some(reason) => format!("{}: {reason}", how.status),
         None => how.status.clone(),
@@ -253,7 +253,7 @@ pub(super) fn said(how: &AppStatus) -> String {
 }
 
 /// How a status looks, of an app or of a node.
-pub(super) fn tone(status: &str) -> Tone {
+pub(crate) fn tone(status: &str) -> Tone {
     match status {
         "running" | "ready" => Tone::Good,
         "deploying" | "waiting" | "delayed" => Tone::Busy,
@@ -263,11 +263,11 @@ pub(super) fn tone(status: &str) -> Tone {
 }
 
 /// A cell that says how an app is.
-pub(super) fn cell(how: &AppStatus) -> Cell {
+pub(crate) fn cell(how: &AppStatus) -> Cell {
     Cell::toned(said(how), tone(&how.status))
 }
 
 /// The same of one among others; one that came since nobody knows yet.
-pub(super) fn cell_of(all: &BTreeMap<String, AppStatus>, id: &str) -> Cell {
+pub(crate) fn cell_of(all: &BTreeMap<String, AppStatus>, id: &str) -> Cell {
     all.get(id).map_or_else(|| "-".into(), cell)
 }

@@ -11,9 +11,9 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::{Cell, Table, Tone};
 use crate::text;
-use api::v2;
 use clap::Subcommand;
 use serde_json::Value;
+use wire::v2;
 
 /// What is to be done with tasks.
 #[derive(Clone, Debug, Subcommand)]
@@ -42,7 +42,7 @@ impl Task {
 }
 
 /// Tasks as a table.
-pub(super) fn table(session: &Session<'_>, tasks: &[v2::Task]) -> Table {
+pub(crate) fn table(session: &Session<'_>, tasks: &[v2::Task]) -> Table {
     let mut table = Table::new(&["ID", "APP", "NODE", "PORTS", "STATE", "HEALTH", "VERSION", "AGE"]);
     for task in tasks {
         let (health, tone) = health(task);
@@ -68,7 +68,7 @@ fn node(task: &v2::Task) -> &str {
 }
 
 /// The one task of this id, or with this end of it; as its type and as it was printed.
-pub(super) async fn find(session: &Session<'_>, typed: &str) -> Result<(v2::Task, Value)> {
+pub(crate) async fn find(session: &Session<'_>, typed: &str) -> Result<(v2::Task, Value)> {
     let (all, value) = session.ask::<v2::TaskList>(Request::get("/v2/tasks")).await?;
     let values = value["tasks"].as_array().into_iter().flatten();
     let mut found: Vec<_> = all.tasks.into_iter().zip(values).filter(|(it, _)| it.id.ends_with(typed)).collect();
@@ -85,7 +85,7 @@ fn unknown(typed: &str) -> Error {
 }
 
 /// `TASK_RUNNING` as people say it.
-pub(super) fn state(state: &str) -> String {
+pub(crate) fn state(state: &str) -> String {
     let word = state.strip_prefix("TASK_").unwrap_or(state).to_lowercase();
     let mut letters = word.chars();
     letters.next().map(|first| first.to_uppercase().chain(letters).collect()).unwrap_or_default()
@@ -101,12 +101,12 @@ fn health(task: &v2::Task) -> (&'static str, Tone) {
 }
 
 /// Whether an answer counts against the task: one in its grace period does not.
-pub(super) fn is_unhealthy(result: &v2::Health) -> bool {
+pub(crate) fn is_unhealthy(result: &v2::Health) -> bool {
     !result.alive && result.consecutive_failures.0 > 0.0
 }
 
 /// Prints which tasks were killed.
-pub(super) fn report_killed(session: &mut Session<'_>, killed: &v2::TaskList, value: &Value) -> Result<()> {
+pub(crate) fn report_killed(session: &mut Session<'_>, killed: &v2::TaskList, value: &Value) -> Result<()> {
     if session.is_json() {
         return session.json(&value["tasks"]);
     }
@@ -118,7 +118,7 @@ pub(super) fn report_killed(session: &mut Session<'_>, killed: &v2::TaskList, va
 }
 
 /// Warns that a kill without `--scale` starts no deployment to wait for.
-pub(super) fn warn_of_unused_wait(session: &mut Session<'_>, wait: &Wait) {
+pub(crate) fn warn_of_unused_wait(session: &mut Session<'_>, wait: &Wait) {
     if wait.is_wanted {
         let warning = "--wait has no effect without --scale; the replacements may not be running yet";
         session.note_toned("warning: ", Tone::Busy, warning);

@@ -6,11 +6,11 @@ use crate::session::Session;
 use crate::table::{Cell, Table};
 use crate::text;
 use crate::verbs::logs;
-use api::v3::{InstanceUsage, NodeList, Usage, Used};
 use clap::{Args, ValueEnum};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::time::Duration;
+use wire::v3::{InstanceUsage, NodeList, Usage, Used};
 
 /// So many rows stand on the smallest terminals, with what is above and below them.
 const ROWS_ON_TERMINAL: usize = 20;
@@ -26,7 +26,7 @@ const MIB: f64 = 1024.0 * 1024.0;
 pub struct Top {
     /// The instances of this app, pod or group; without it, apps
     #[arg(value_parser = text::id)]
-    pub(super) id: Option<String>,
+    pub(crate) id: Option<String>,
     /// Instances of all apps, each by itself
     #[arg(short, long, conflicts_with = "id")]
     instances: bool,
@@ -46,7 +46,7 @@ pub struct Top {
 
 /// By what rows are ordered.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub(super) enum By {
+pub(crate) enum By {
     /// Processor time
     #[default]
     Cpu,

@@ -11,7 +11,7 @@ use std::fmt::Write as _;
 pub struct Topic {}
 
 /// What each exit code means.
-pub(super) fn exit_codes() -> String {
+pub(crate) fn exit_codes() -> String {
     let mut text = "Exit codes, the same for every verb:\n\n".to_owned();
     for kind in Kind::ALL {
         writeln!(text, "  {:>3}  {}", kind.code(), kind.meaning()).expect("a String takes all");
@@ -20,7 +20,7 @@ pub(super) fn exit_codes() -> String {
 }
 
 /// What can stand in an app file.
-pub(super) fn app_file() -> String {
+pub(crate) fn app_file() -> String {
     let mut text = "\
 An app file says which apps there are, in YAML or JSON. Every field of a Marathon app is a field here; these are shorter:
 

@@ -11,7 +11,7 @@ use clap::Args;
 pub struct Unlock {
     /// What is locked, such as /staging
     #[arg(value_parser = text::id)]
-    pub(super) id: String,
+    pub(crate) id: String,
     /// Break the lock of somebody else, and say why
     #[arg(long = "break", value_name = "WHY", value_parser = text::reason)]
     broken: Option<String>,

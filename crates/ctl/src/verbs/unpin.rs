@@ -11,7 +11,7 @@ use clap::Args;
 pub struct Unpin {
     /// The app, pod or group, such as /shop/web or /shop
     #[arg(value_parser = text::id)]
-    pub(super) id: String,
+    pub(crate) id: String,
 }
 
 impl Unpin {

@@ -12,9 +12,9 @@ use crate::progress::Progress;
 use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
-use api::v3::{StoredVolume, VolumeList};
 use clap::Subcommand;
 use std::time::{Duration, Instant};
+use wire::v3::{StoredVolume, VolumeList};
 
 /// The length of a volume id in tables and messages.
 const SHORT_ID: usize = 12;

@@ -3,8 +3,8 @@
 use crate::error::Result;
 use crate::remote::Request;
 use crate::session::Session;
-use api::v3;
 use clap::Args;
+use wire::v3;
 
 /// Say who you are to the cluster, and what you may do there.
 #[derive(Clone, Debug, Args)]

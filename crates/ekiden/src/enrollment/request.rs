@@ -1,10 +1,10 @@
 //! One request for a certificate without a join token, and the report of requests that did not succeed.
 
 use crate::config::Violations;
-use api::link::{Greeting, Link};
 use identity::enrollment::{Applicant, Response, VOTE_LEASE};
 use identity::registry::{Application, Claim};
 use identity::{Guest, Request};
+use link::{Greeting, Link};
 use std::fmt;
 use std::time::Duration;
 use tokio::time::timeout;

@@ -2,7 +2,6 @@
 
 use crate::config::{ServerConfig, Tls};
 use anyhow::Context;
-use api::link::{Budget, Greeting, Link};
 use api::metrics::HttpMetrics;
 use api::server::Limits;
 use axum::Router;
@@ -13,6 +12,7 @@ use futures::stream::FuturesUnordered;
 use identity::enrollment::{Applicant, Ballot, Response};
 use identity::registry::{Application, Claim};
 use identity::{Authority, Identity, Role, Subject};
+use link::{Budget, Greeting, Link};
 use prometheus::Registry;
 use std::cell::Cell;
 use std::convert::Infallible;

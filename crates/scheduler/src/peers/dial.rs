@@ -13,10 +13,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
-use api::link::Greeting;
 use bytes::Bytes;
 use cluster::Moment;
 use identity::{Identity, Outgoing};
+use link::Greeting;
 use raft::eraftpb::Message;
 
 use super::wire::{self, PART_BYTES};
@@ -236,11 +236,11 @@ impl Line {
         socket.set_read_timeout(Some(TIMEOUT))?;
         let mut stream = self.identity.connect_blocking(socket, self.hello.to)?;
         stream.set_user_timeout(STALL_MAX)?;
-        let greeting = api::link::encode(&Greeting::<_>::Peer(&self.hello)).map_err(io::Error::other)?;
+        let greeting = link::encode(&Greeting::<_>::Peer(&self.hello)).map_err(io::Error::other)?;
         let mut bytes = Vec::new();
         wire::put_greeting(&mut bytes, &greeting);
         stream.write_some(&bytes).1?;
-        let welcome: Welcome = api::link::decode(&wire::read_frame(&mut stream)?).map_err(io::Error::other)?;
+        let welcome: Welcome = link::decode(&wire::read_frame(&mut stream)?).map_err(io::Error::other)?;
         welcome.map(|()| stream).map_err(|Dismissal { reason, for_good }| {
             if for_good {
                 (self.inbox)(News::Dismissed(reason.clone()));

@@ -9,11 +9,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use api::link::{Greeting, Link};
-use cluster::agent::ToAgent;
 use cluster::{Member, Rejected, State};
 use identity::registry::{Answer, Application};
 use identity::{Incoming, Role, Stream};
+use link::{Greeting, Link};
+use model::protocol::ToAgent;
 use serde::de::IgnoredAny;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio_util::sync::CancellationToken;
@@ -77,7 +77,7 @@ pub enum Accepted {
     Peer(u64, Member),
     /// An agent's, who spoke this version of the agents' protocol. To be served by the caller.
     Agent {
-        /// The agent's [`cluster::agent::PROTOCOL`].
+        /// The agent's [`model::protocol::PROTOCOL`].
         protocol: u32,
         /// The identity in its certificate.
         agent: u64,
@@ -407,7 +407,7 @@ async fn greeting(stream: &mut Stream) -> Option<Greeting<Hello, Application>> {
     }
     let mut frame = vec![0; length];
     stream.read_exact(&mut frame).await.ok()?;
-    api::link::decode(&frame).ok()
+    link::decode(&frame).ok()
 }
 
 fn visitor(stream: &Stream) -> Option<Visitor> {
@@ -429,13 +429,13 @@ async fn turn_away(greeting: Greeting<Hello, Application>, stream: Stream, reaso
             link.receive::<IgnoredAny>().await?;
         }
     };
-    let _: Result<Result<(), api::link::Error>, _> = tokio::time::timeout(GREETING_TIMEOUT, told).await;
+    let _: Result<Result<(), link::Error>, _> = tokio::time::timeout(GREETING_TIMEOUT, told).await;
 }
 
 /// Answers a member's greeting. It is a few bytes, which the socket always takes.
 async fn tell(stream: &mut Stream, welcome: &Welcome) -> io::Result<()> {
     let mut bytes = Vec::new();
-    wire::put_greeting(&mut bytes, &api::link::encode(welcome).map_err(io::Error::other)?);
+    wire::put_greeting(&mut bytes, &link::encode(welcome).map_err(io::Error::other)?);
     stream.write_all(&bytes).await?;
     stream.flush().await
 }

@@ -2,9 +2,9 @@
 
 use std::time::{Duration, SystemTime};
 
-use api::link::{Greeting, Link};
 use identity::registry::{Application, Claim, Joiner};
 use identity::{Authority, Guest, LIFETIME, Papers, Role, Stream, Subject};
+use link::{Greeting, Link};
 
 use super::tests::{AUTHORITY, config, hello, identity, inbox, look};
 use super::*;

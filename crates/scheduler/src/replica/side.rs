@@ -9,7 +9,7 @@ use super::Event;
 use crate::log::{Disk, Preparation, SnapshotFile, write_snapshot};
 use crate::machine::Machine;
 use crate::member::Chore;
-use api::causes::with_causes;
+use link::causes::with_causes;
 
 /// The thread for it. Ends with the replica.
 pub(super) struct Side<M: Machine> {

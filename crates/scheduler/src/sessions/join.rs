@@ -1,10 +1,10 @@
 //! How an agent is taken in.
 
 use super::{Answer, Asked, Attempt, Effect, Life, LinkId, Phase, Question, Session, Sessions};
-use cluster::agent::{FromAgent, PROTOCOL, ToAgent};
 use cluster::claims::Verdict;
 use cluster::liveness::Sign;
 use cluster::{ClusterId, Command, Node, NodeDescription, State, Timestamp};
+use model::protocol::{FromAgent, PROTOCOL, ToAgent};
 
 impl Sessions {
     /// Somebody says who it is.

@@ -1,8 +1,8 @@
 //! What one connection has sent: so that only what is new goes out, in frames that fit.
 
 use super::News;
-use cluster::agent::{Assignment, ToAgent};
 use cluster::{InstanceId, NodeId, State, Version};
+use model::protocol::{Assignment, ToAgent};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

@@ -5,12 +5,13 @@ mod questions;
 mod rest;
 
 use super::*;
-use api::link::{MAX_FRAME_BYTES, encode};
-use cluster::agent::{Assignment, Input, PROTOCOL, Parts, Seen};
+use agent_core::{Input, Parts};
 use cluster::{
     Agenda, ClusterId, End, EndKind, Entry, Evidence, Expect, Health, Moment, NodeCondition, NodeDescription,
     NodeStatus, PortRange, Principal, Readiness, Resources, plan,
 };
+use link::{MAX_FRAME_BYTES, encode};
+use model::protocol::{Assignment, PROTOCOL, Seen};
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 
@@ -41,8 +42,8 @@ fn node(n: u32) -> NodeDescription {
 
 fn app(definition: &Value) -> cluster::AppSpec {
     let definition = definition.as_object().expect("an object");
-    let Ok(id) = api::from_wire::app_id(definition) else { panic!("an id") };
-    match api::from_wire::app(&id, definition, &cluster::Settings::default()) {
+    let Ok(id) = wire::from_wire::app_id(definition) else { panic!("an id") };
+    match wire::from_wire::app(&id, definition, &cluster::Settings::default()) {
         Ok((spec, _)) => spec,
         Err(problems) => panic!("no app: {problems:?}"),
     }

@@ -3,10 +3,10 @@
 use super::{
     Answer, Asked, Attempt, Effect, LinkId, NodeClock, OBEYS_WITHIN_MS, Phase, Question, Report, Sessions, Strangers,
 };
-use cluster::agent::{FromAgent, ToAgent, bound_observations, bound_text};
-use cluster::catalog::MAX_WRITERS;
 use cluster::level::{CLOCKS, FOOTPRINTS};
 use cluster::{Command, NodeId, NodeStatus, State, Timestamp};
+use model::catalog::MAX_WRITERS;
+use model::protocol::{FromAgent, ToAgent, bound_observations, bound_text};
 
 /// No agent tells of more containers that nobody speaks of.
 const STRANGERS_TOLD_MAX: usize = 10_000;

@@ -1,11 +1,12 @@
 //! Simulated agents: what they are told to run runs at once, and passes all its checks.
 
 use crate::members::Members;
+use agent_core::{self as agent, Dialer, Ended};
 use anyhow::{Context as _, Result, bail};
-use api::link::{Greeting, Link};
-use cluster::agent::{self, Assignment, Dialer, Ended, FromAgent, Observation, PROTOCOL, ToAgent};
 use cluster::{CheckResult, Health, InstanceId, NodeDescription, NodeId, PortRange, Readiness, Resources, Timestamp};
 use identity::{Authority, Identity, Role, Stream, Subject};
+use link::{Greeting, Link};
+use model::protocol::{Assignment, FromAgent, Observation, PROTOCOL, ToAgent};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -216,14 +217,14 @@ fn observe(assignment: &Assignment, time: Timestamp) -> Observation {
                 last_failure: None,
                 last_failure_cause: None,
             };
-            agent::Seen::Running {
+            model::protocol::Seen::Running {
                 ip: Some("172.17.0.2".to_owned()),
                 health: if n_checks == 0 { Health::Unknown } else { Health::Healthy },
                 checks: vec![success; n_checks],
                 readiness: Readiness { ready: true, response: None },
             }
         }
-        _ => agent::Seen::Removed,
+        _ => model::protocol::Seen::Removed,
     };
     Observation { instance: assignment.instance, judged_by: assignment.policy, trial: None, seen, evidence: None }
 }

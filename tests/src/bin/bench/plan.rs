@@ -80,11 +80,11 @@ impl World {
             let observations = self
                 .state
                 .instances_on(&record)
-                .map(|it| cluster::agent::Observation {
+                .map(|it| model::protocol::Observation {
                     instance: it.id,
                     judged_by: cluster::Version::default(),
                     trial: None,
-                    seen: cluster::agent::Seen::Running {
+                    seen: model::protocol::Seen::Running {
                         ip: None,
                         health: cluster::Health::Unknown,
                         checks: Vec::new(),

@@ -196,7 +196,7 @@ impl Visitor {
 fn compare_states(lab: &Lab) {
     let state_of = |member: &Cluster| {
         let answer = http::get(member.http, "/v3/snapshot").map_err(|it| it.to_string())?;
-        api::snapshot::read(&answer.body).map(|it| it.state).map_err(|it| format!("{}: {it}", answer.status))
+        control::snapshot::read(&answer.body).map(|it| it.state).map_err(|it| format!("{}: {it}", answer.status))
     };
     let states = eventually("all members have applied as much", HEALS_WITHIN, || {
         let states = lab.members.iter().map(state_of).collect::<Result<Vec<_>, _>>()?;

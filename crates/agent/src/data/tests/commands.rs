@@ -2,7 +2,7 @@
 
 use crate::data::command::{self, DumpOutput, Tail};
 use crate::data::take::expired;
-use cluster::{ClusterId, InstanceId, Timestamp};
+use model::{ClusterId, InstanceId, Timestamp};
 use std::process::{Command, Output};
 
 /// Runs a dump command with this host's `/bin/sh`.

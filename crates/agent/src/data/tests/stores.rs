@@ -2,9 +2,9 @@
 
 use crate::data::download;
 use crate::data::snapshots::Store;
-use cluster::agent::DataState;
-use cluster::{AppId, Clear, DataSnapshot, PathId, Timestamp};
 use futures::{StreamExt as _, TryStreamExt as _};
+use model::protocol::DataState;
+use model::{AppId, Clear, DataSnapshot, PathId, Timestamp};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs;

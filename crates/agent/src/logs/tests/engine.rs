@@ -2,9 +2,9 @@
 //! `daemon/logger/copier.go` and `loggerutils/logfile.go`).
 
 use super::super::pieces::PIECE_LEN;
-use cluster::Stream;
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use model::Stream;
 use std::fs::{self, File, OpenOptions};
 use std::io::Write;
 use std::path::PathBuf;

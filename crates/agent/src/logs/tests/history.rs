@@ -3,7 +3,7 @@
 use super::super::pieces::PIECE_LEN;
 use super::engine::{NOON, SECOND};
 use super::*;
-use cluster::pattern::Search;
+use model::pattern::Search;
 
 const MILLI: u64 = SECOND / 1000;
 

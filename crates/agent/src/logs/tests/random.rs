@@ -2,7 +2,7 @@
 
 use super::super::pieces::{PIECE_LEN, TEXT_LEN_MAX};
 use super::*;
-use cluster::pattern::Search;
+use model::pattern::Search;
 use proptest::prelude::*;
 
 /// So many files that none goes before it is read.

@@ -5,8 +5,8 @@ use crate::file::{self, Reading};
 use crate::remote::Request;
 use crate::session::Session;
 use crate::verbs::change::{self, Accepted, Wait};
-use api::v2::AppInfo;
 use clap::Args;
+use wire::v2::AppInfo;
 
 /// Create an app from a file; there must not be one of its id.
 #[derive(Clone, Debug, Args)]

@@ -6,10 +6,10 @@ use crate::session::Session;
 use crate::text;
 use crate::verbs::change::{self, Accepted, Wait};
 use crate::verbs::task;
-use api::v2::{DeploymentResult, TaskList};
 use clap::Args;
 use serde::Deserialize as _;
 use serde_json::Value;
+use wire::v2::{DeploymentResult, TaskList};
 
 /// Kill instances; others take their places.
 #[derive(Clone, Debug, Args)]

@@ -6,9 +6,9 @@ use crate::session::Session;
 use crate::table::{Cell, Table, Tone};
 use crate::text;
 use crate::verbs::status;
-use api::v2::{AppInfo, AppList};
-use api::v3::{AppSummary, AppSummaryList};
 use clap::Args;
+use wire::v2::{AppInfo, AppList};
+use wire::v3::{AppSummary, AppSummaryList};
 
 /// List apps.
 #[derive(Clone, Debug, Args)]

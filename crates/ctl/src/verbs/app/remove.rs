@@ -6,8 +6,8 @@ use crate::session::Session;
 use crate::text;
 use crate::verbs::change::{self, Accepted, Wait};
 use crate::verbs::volume::notice::DestroyData;
-use api::v2::DeploymentResult;
 use clap::Args;
+use wire::v2::DeploymentResult;
 
 /// Remove an app and all its instances, and end its running deployments. Its volumes are retained.
 #[derive(Clone, Debug, Args)]

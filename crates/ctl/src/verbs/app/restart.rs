@@ -7,8 +7,8 @@ use crate::table::Tone;
 use crate::text;
 use crate::verbs::change::{self, Accepted, Wait};
 use crate::verbs::status;
-use api::v2::DeploymentResult;
 use clap::Args;
+use wire::v2::DeploymentResult;
 
 /// Replace all instances by new ones of the same version, by the app's upgrade strategy.
 #[derive(Clone, Debug, Args)]

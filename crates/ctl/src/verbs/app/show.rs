@@ -7,9 +7,9 @@ use crate::session::Session;
 use crate::table::Card;
 use crate::text;
 use crate::verbs::{history, status, task, volume};
-use api::v2::AppInfo;
-use api::v3::{AppSummary, Import, VersionInfo, VersionList};
 use clap::Args;
+use wire::v2::AppInfo;
+use wire::v3::{AppSummary, Import, VersionInfo, VersionList};
 
 /// Show one app, its instances and its last failure.
 #[derive(Clone, Debug, Args)]
@@ -113,7 +113,7 @@ fn card(session: &Session<'_>, info: &AppInfo, summary: &AppSummary, versions: &
 impl Session<'_> {
     /// A moment for people: in full where ids are, otherwise to the second and without the year.
     pub(crate) fn moment(&self, version: &str) -> String {
-        let short = version.get(5..19).filter(|_| !self.is_wide() && api::time::parse(version).is_some());
+        let short = version.get(5..19).filter(|_| !self.is_wide() && wire::time::parse(version).is_some());
         short.map_or_else(|| version.to_owned(), |it| it.replace('T', " "))
     }
 }

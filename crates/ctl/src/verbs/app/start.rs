@@ -5,8 +5,8 @@ use crate::error::Result;
 use crate::session::Session;
 use crate::text;
 use crate::verbs::change::{self, Accepted, Wait};
-use api::v2::DeploymentResult;
 use clap::Args;
+use wire::v2::DeploymentResult;
 
 /// Start a stopped app; one with instances is left as it is.
 #[derive(Clone, Debug, Args)]

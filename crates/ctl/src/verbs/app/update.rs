@@ -59,7 +59,7 @@ impl Update {
 }
 
 /// What is assigned, merged with what is there: the API replaces top-level fields as a whole.
-pub(in crate::verbs) fn assigned(properties: &[String], now: &Value) -> Result<String> {
+pub(crate) fn assigned(properties: &[String], now: &Value) -> Result<String> {
     let assignments = properties.iter().map(|it| Assignment::parse(it)).collect::<Result<Vec<_>>>()?;
     let mut changed = Map::new();
     for it in &assignments {

@@ -5,9 +5,9 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::{Cell, Table, Tone};
 use crate::text;
-use api::v3::{VersionInfo, VersionList};
 use clap::Args;
 use serde_json::Value;
+use wire::v3::{VersionInfo, VersionList};
 
 /// List the versions of an app, newest first: who asked for each, of which commit, and how its deployment ended.
 #[derive(Clone, Debug, Args)]

@@ -4,8 +4,8 @@ use crate::contexts::{Context, Contexts};
 use crate::error::{Error, Kind, Result};
 use crate::remote::{Remote, distrust};
 use crate::session::Session;
-use api::tls::{Fault, Trust};
 use clap::Args;
+use http_client::tls::{Fault, Trust};
 
 /// Remember a cluster by a name. The first one is talked to from now on.
 #[derive(Clone, Debug, Args)]

@@ -4,8 +4,8 @@ use crate::contexts::Contexts;
 use crate::error::Result;
 use crate::session::Session;
 use crate::table::{Cell, Table, Tone};
-use api::tls::Trust;
 use clap::Args;
+use http_client::tls::Trust;
 use serde_json::json;
 
 /// List the clusters that you know by name.

@@ -7,10 +7,10 @@ use crate::session::Session;
 use crate::table::Tone;
 use crate::text;
 use crate::verbs::{change, volume};
-use api::v3::{self, ImportRequest};
 use clap::Args;
 use serde_json::json;
 use std::time::{Duration, Instant};
+use wire::v3::{self, ImportRequest};
 
 /// How long to wait, after an import has finished, for the app to be on the right volumes only.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -62,7 +62,7 @@ pub(in crate::verbs) struct ImportOptions {
     #[arg(long, overrides_with = "wait")]
     detach: bool,
     /// Stop waiting after this time; the import continues
-    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = api::time::parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = wire::time::parse_duration)]
     timeout: Duration,
 }
 

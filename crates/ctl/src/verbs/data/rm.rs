@@ -5,8 +5,8 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
 use crate::verbs::change;
-use api::v3::DataList;
 use clap::Args;
+use wire::v3::DataList;
 
 /// Remove a snapshot. Apps that began with it keep their data.
 #[derive(Clone, Debug, Args)]
@@ -22,7 +22,7 @@ impl Rm {
             return Err(err.hint("`ekiden data list` prints snapshots with their times"));
         };
         let (list, _) = session.ask::<DataList>(Request::get("/v3/data").with("name", text::app_id(name))).await?;
-        let time = api::time::parse(taken).map_or_else(|| taken.to_owned(), api::time::print);
+        let time = wire::time::parse(taken).map_or_else(|| taken.to_owned(), wire::time::print);
         if !list.snapshots.iter().any(|it| it.taken == time) {
             super::list::require_complete(&list)?;
             let err = Error::new(Kind::NotFound, format!("there is no snapshot {}", self.snapshot));

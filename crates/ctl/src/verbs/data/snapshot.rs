@@ -4,9 +4,9 @@ use crate::error::{Error, Kind, Result};
 use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
-use api::v3::{DataList, DataRequest, DataSnapshot};
 use clap::Args;
 use std::time::Instant;
+use wire::v3::{DataList, DataRequest, DataSnapshot};
 
 /// The number of consecutive polls in which the snapshot's store may be unavailable.
 const FAILED_POLLS_MAX: u32 = 5;

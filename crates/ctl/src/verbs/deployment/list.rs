@@ -6,8 +6,8 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::{Cell, Tone};
 use crate::text;
-use api::v3;
 use clap::Args;
+use wire::v3;
 
 /// List deployments under way.
 #[derive(Clone, Debug, Args)]

@@ -6,8 +6,8 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
 use crate::verbs::change::{self, Accepted, Wait};
-use api::v2::DeploymentResult;
 use clap::Args;
+use wire::v2::DeploymentResult;
 
 /// Take back what a deployment under way changes, by a new deployment.
 #[derive(Clone, Debug, Args)]

@@ -6,8 +6,8 @@ use crate::session::Session;
 use crate::table::{Card, Cell, Table, Tone};
 use crate::text;
 use crate::verbs::change;
-use api::v3;
 use clap::Args;
+use wire::v3;
 
 /// Show one deployment, under way or ended: what it changes, how it ended, what it waits for.
 #[derive(Clone, Debug, Args)]

@@ -15,7 +15,7 @@ pub struct Watch {
     #[arg(required = true, value_name = "DEPLOYMENT", value_parser = text::id)]
     ids: Vec<String>,
     /// Watch so long at most; the deployment itself goes on
-    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = api::time::parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = wire::time::parse_duration)]
     timeout: Duration,
     /// Do not wait for better times: end as soon as an instance fails or no node takes one
     #[arg(long)]

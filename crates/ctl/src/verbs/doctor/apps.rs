@@ -2,8 +2,8 @@
 
 use crate::text;
 use crate::verbs::status;
-use api::time;
-use api::v3::AppSummary;
+use wire::time;
+use wire::v3::AppSummary;
 
 /// An app that is up is still reported after this many restarts, if the last one was recent.
 const RESTARTS_MIN: u32 = 3;
@@ -48,7 +48,7 @@ fn frequent_restarts(app: &AppSummary, now_ms: u64) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use api::v3::{AppInstances, AppStatus, Job, ShortFailure};
+    use wire::v3::{AppInstances, AppStatus, Job, ShortFailure};
 
     /// 2026-11-21T05:24:52.000Z.
     const NOW_MS: u64 = 1_795_238_692_000;

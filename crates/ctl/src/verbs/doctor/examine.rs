@@ -3,10 +3,10 @@
 use super::apps;
 use crate::follow::declines_everywhere;
 use crate::text;
-use api::v2::QueueItem;
-use api::{time, v3};
 use serde::Serialize;
 use std::collections::BTreeSet;
+use wire::v2::QueueItem;
+use wire::{time, v3};
 
 /// A member that is so many entries behind does not follow any more: others are a few behind at any time.
 const BEHIND_MAX: u64 = 10_000;
@@ -394,8 +394,8 @@ fn machine(name: &'static str, seen: &Result<String, String>) -> Vec<Finding> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use api::v2::Number;
     use serde_json::json;
+    use wire::v2::Number;
 
     /// 2026-11-21T05:24:52.000Z.
     const NOW_MS: u64 = 1_795_238_692_000;

@@ -4,8 +4,8 @@ use crate::error::Result;
 use crate::session::Session;
 use crate::text;
 use crate::verbs::change;
-use api::v3::EnvironmentRequest;
 use clap::Args;
+use wire::v3::EnvironmentRequest;
 
 /// Make an empty environment, for apps to be deployed into, or have one go on for longer. It goes as a whole.
 #[derive(Clone, Debug, Args)]

@@ -6,8 +6,8 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
 use crate::verbs::change::{self, Accepted, Wait};
-use api::v2::DeploymentResult;
 use clap::Args;
+use wire::v2::DeploymentResult;
 
 /// Create a group, with the apps and groups in it, from a file; there must not be one of its id.
 #[derive(Clone, Debug, Args)]

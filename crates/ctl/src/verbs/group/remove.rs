@@ -7,8 +7,8 @@ use crate::session::Session;
 use crate::text;
 use crate::verbs::change::{self, Accepted, Wait};
 use crate::verbs::volume::notice::DestroyData;
-use api::v2::DeploymentResult;
 use clap::Args;
+use wire::v2::DeploymentResult;
 
 /// Remove a group and all that is in it. Where nobody can be asked, more than one app is removed only with --yes or
 /// --removes.

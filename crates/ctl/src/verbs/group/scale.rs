@@ -5,9 +5,9 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
 use crate::verbs::change::{self, Wait};
-use api::v2::DeploymentResult;
 use clap::Args;
 use serde_json::json;
+use wire::v2::DeploymentResult;
 
 /// Multiply the instances of every app in a group; the product is rounded up.
 #[derive(Clone, Debug, Args)]
@@ -31,7 +31,7 @@ impl Scale {
         if self.factor == 0.0 {
             session.confirm(&format!("Stop all instances of all apps in {id}?"))?;
         }
-        let body = json!({ "scaleBy": api::v2::Number(self.factor) }).to_string();
+        let body = json!({ "scaleBy": wire::v2::Number(self.factor) }).to_string();
         let request = Request::put(super::path(&self.id), body).with_flag("force", self.force);
         let (result, _) = session.ask::<DeploymentResult>(request).await?;
         let accepted = change::of_group(session, id, result, "scaled").await;

@@ -7,9 +7,9 @@ use crate::session::Session;
 use crate::table::{Card, Cell, Table, Tone};
 use crate::text;
 use crate::verbs::{history, pod, status};
-use api::v3::AppStatus;
 use clap::Args;
 use std::collections::BTreeMap;
+use wire::v3::AppStatus;
 
 /// Show one group and what is in it, at any depth.
 #[derive(Clone, Debug, Args)]

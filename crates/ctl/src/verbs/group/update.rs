@@ -9,10 +9,10 @@ use crate::text;
 use crate::verbs::app;
 use crate::verbs::change::{self, Accepted, Wait};
 use crate::verbs::volume::notice;
-use api::v2::{DeploymentResult, DeploymentStep};
 use clap::Args;
 use serde::Deserialize;
 use serde_json::Value;
+use wire::v2::{DeploymentResult, DeploymentStep};
 
 /// Change a group from a file, or by key=value; what is given replaces all of its kind.
 #[derive(Clone, Debug, Args)]
@@ -91,7 +91,7 @@ impl Update {
 /// Whether a deployment has no changes and made no new version. The update has been accepted, so a failed query is no error.
 async fn changed_nothing(session: &Session<'_>, result: &DeploymentResult) -> bool {
     let request = Request::get(format!("/v3/deployments/{}", result.deployment_id));
-    let deployment = session.ask::<api::v3::Deployment>(request).await;
+    let deployment = session.ask::<wire::v3::Deployment>(request).await;
     deployment.is_ok_and(|(it, _)| it.changes.is_empty() && it.version != result.version)
 }
 

@@ -5,8 +5,8 @@ use crate::error::Result;
 use crate::remote::Request;
 use crate::session::Session;
 use crate::table::Cell;
-use api::v3::{AppSummary, AppSummaryList};
 use clap::Args;
+use wire::v3::{AppSummary, AppSummaryList};
 
 /// List jobs: how each ran last, and when it runs next.
 #[derive(Clone, Debug, Args)]

@@ -6,9 +6,9 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::Cell;
 use crate::text;
-use api::v3::{AppSummary, JobRun};
 use clap::Args;
 use std::time::Duration;
+use wire::v3::{AppSummary, JobRun};
 
 /// Show the runs of a job.
 #[derive(Clone, Debug, Args)]
@@ -47,6 +47,6 @@ impl Show {
 }
 
 fn took(run: &JobRun) -> Option<String> {
-    let [began, ended] = [run.started_at.as_str(), run.ended_at.as_deref()?].map(api::time::parse);
+    let [began, ended] = [run.started_at.as_str(), run.ended_at.as_deref()?].map(wire::time::parse);
     Some(text::duration(Duration::from_millis(ended?.since_ms(began?))))
 }

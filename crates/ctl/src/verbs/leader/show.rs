@@ -4,8 +4,8 @@ use crate::error::{Error, Kind, Result};
 use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
-use api::v2::LeaderInfo;
 use clap::Args;
+use wire::v2::LeaderInfo;
 
 /// Print which member leads: the address of its API.
 #[derive(Clone, Debug, Args)]

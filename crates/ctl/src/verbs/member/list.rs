@@ -5,8 +5,8 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::{Cell, Tone};
 use crate::text;
-use api::v3;
 use clap::Args;
+use wire::v3;
 
 /// List members, each as it says itself. Any one of them answers, also where there is no leader.
 #[derive(Clone, Debug, Args)]

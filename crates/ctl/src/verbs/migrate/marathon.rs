@@ -6,14 +6,14 @@ use crate::error::{Error, Kind, Result};
 use crate::remote::{Remote, Request};
 use crate::session::Session;
 use crate::text;
-use api::definition::{self, BESIDE};
-use api::tls::Trust;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use http_client::tls::Trust;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
+use wire::definition::{self, BESIDE};
 
 /// A Marathon that is asked, and never told anything.
 pub(super) struct Marathon(Remote);

@@ -10,11 +10,11 @@ use crate::table::Tone;
 use crate::text;
 use crate::verbs::change::Accepted;
 use crate::verbs::{deploy, plan, pod};
-use api::v2::{DeploymentResult, Pod};
-use api::v3::{Deployed, Plan, PlannedApp};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
+use wire::v2::{DeploymentResult, Pod};
+use wire::v3::{Deployed, Plan, PlannedApp};
 
 /// What would happen.
 pub(super) struct Outlook {
@@ -78,7 +78,7 @@ impl Outlook {
                 continue;
             };
             pod.set_instances(scaling(there));
-            let diff = api::diff::changes(there, &pod.definition);
+            let diff = wire::diff::changes(there, &pod.definition);
             let planned = PlannedApp { action: "update".to_owned(), diff, ..planned };
             match planned.diff[..] {
                 [] => self.plan.unchanged.push(pod.id),

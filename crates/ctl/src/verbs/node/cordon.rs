@@ -5,9 +5,9 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
 use crate::verbs::{change, lock};
-use api::v3;
 use clap::Args;
 use serde_json::{Value, json};
+use wire::v3;
 
 /// Close a node for new instances; those that are there stay.
 #[derive(Clone, Debug, Args)]

@@ -6,9 +6,9 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::Tone;
 use crate::text;
-use api::v3;
 use clap::Args;
 use std::time::{Duration, Instant};
+use wire::v3;
 
 /// Move a node's instances to other nodes, and close it for new ones.
 #[derive(Clone, Debug, Args)]
@@ -26,7 +26,7 @@ pub struct Drain {
     #[arg(long, conflicts_with = "dry_run")]
     no_wait: bool,
     /// Wait for so long at most; the instances go on moving
-    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = api::time::parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = wire::time::parse_duration)]
     timeout: Duration,
 }
 

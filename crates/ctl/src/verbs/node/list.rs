@@ -5,9 +5,9 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::Cell;
 use crate::text;
-use api::v3;
 use clap::Args;
 use std::collections::BTreeMap;
+use wire::v3;
 
 /// List nodes: what they have, what of it is used, and whether they take instances.
 #[derive(Clone, Debug, Args)]

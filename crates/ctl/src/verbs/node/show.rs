@@ -6,8 +6,8 @@ use crate::session::Session;
 use crate::table::{Card, Cell};
 use crate::text;
 use crate::verbs::task;
-use api::v3;
 use clap::Args;
+use wire::v3;
 
 /// Show one node: what it has, what of it is used, and its instances.
 #[derive(Clone, Debug, Args)]

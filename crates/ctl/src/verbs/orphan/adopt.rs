@@ -6,8 +6,8 @@ use crate::session::Session;
 use crate::table::Tone;
 use crate::text;
 use crate::verbs::change;
-use api::v3;
 use clap::Args;
+use wire::v3;
 
 /// Make containers that no assignment covers instances of their apps again. None of them is restarted.
 #[derive(Clone, Debug, Args)]

@@ -4,8 +4,8 @@ use crate::error::Result;
 use crate::remote::Request;
 use crate::session::Session;
 use crate::table::{Cell, Tone};
-use api::v3;
 use clap::Args;
+use wire::v3;
 
 /// List containers that no assignment covers: their node was forgotten, or their app deleted, while the agent was away.
 /// They are left as they are until `ekiden orphan remove`.

@@ -5,8 +5,8 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
 use crate::verbs::change;
-use api::v3;
 use clap::Args;
+use wire::v3;
 
 /// End containers that no assignment covers, and remove them. Nothing else ever does.
 #[derive(Clone, Debug, Args)]

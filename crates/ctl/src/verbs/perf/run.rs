@@ -11,12 +11,12 @@ use crate::error::{Error, Kind, Result};
 use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
-use api::v3::{VersionInfo, VersionList};
 use clap::Args;
 use copies::Copies;
 use load::Load;
 use perf::measured::Pair;
 use std::time::Duration;
+use wire::v3::{VersionInfo, VersionList};
 
 /// Run two images of an app on the cluster in turn, under the same load, and say whether the second is worse.
 #[derive(Clone, Debug, Args)]
@@ -36,7 +36,7 @@ pub struct Run {
     #[arg(long)]
     name: Option<String>,
     /// An instance that is not healthy after so long has failed
-    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = api::time::parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = wire::time::parse_duration)]
     timeout: Duration,
     #[command(flatten)]
     load: Load,
@@ -80,7 +80,7 @@ impl Parent {
     /// Finds what was typed among the app's versions; without it, what was built of the first of these commits, or else what
     /// is wanted now.
     fn find(typed: Option<&str>, versions: &[VersionInfo], ancestors: &[&str]) -> Result<Self> {
-        let is_version = |it: &str| api::time::parse(it).is_some();
+        let is_version = |it: &str| wire::time::parse(it).is_some();
         let found = match typed {
             Some(image) if !is_version(image) => {
                 return Ok(Self { image: image.to_owned(), version: String::new(), sha: String::new() });
@@ -133,7 +133,7 @@ impl Run {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use api::v3::{Commit, Provenance};
+    use wire::v3::{Commit, Provenance};
 
     #[test]
     fn the_parent_is_an_ancestor_what_is_wanted_now_a_version_or_an_image() {

@@ -5,8 +5,6 @@ use crate::output::{self, Output};
 use crate::remote::Request;
 use crate::session::Session;
 use crate::table::{Cell, Table, Tone};
-use api::v2::Number;
-use api::v3::{PerfContent, PerfMetric};
 use clap::builder::{PossibleValue, TypedValueParser};
 use perf::gate::{Finding, Judgement, Verdict};
 use perf::reading::Better;
@@ -14,6 +12,8 @@ use perf::report::{self, Form, figures::plain};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 use std::path::Path;
+use wire::v2::Number;
+use wire::v3::{PerfContent, PerfMetric};
 
 /// What is compared.
 #[derive(Clone, Debug, Default, Serialize)]

@@ -5,8 +5,8 @@ use crate::file::{self, Care};
 use crate::remote::Request;
 use crate::session::Session;
 use crate::verbs::change::{self, Wait};
-use api::v2::Pod;
 use clap::Args;
+use wire::v2::Pod;
 
 /// Create a pod from a file; there must not be one of its id.
 #[derive(Clone, Debug, Args)]

@@ -4,9 +4,9 @@ use crate::error::{Error, Kind, Result};
 use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
-use api::v2::PodInstance;
 use clap::Args;
 use serde_json::json;
+use wire::v2::PodInstance;
 
 /// Kill instances of a pod; others take their places.
 #[derive(Clone, Debug, Args)]

@@ -5,10 +5,10 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::{Cell, Tone};
 use crate::verbs::status;
-use api::v2::PodStatus;
-use api::v3::AppStatus;
 use clap::Args;
 use std::collections::BTreeMap;
+use wire::v2::PodStatus;
+use wire::v3::AppStatus;
 
 /// List pods.
 #[derive(Clone, Debug, Args)]

@@ -5,9 +5,9 @@ use crate::session::Session;
 use crate::table::{Card, Cell, Table, Tone};
 use crate::text;
 use crate::verbs::{history, status};
-use api::v2::{PodCommand, PodContainer, PodStatus};
-use api::v3::AppSummary;
 use clap::Args;
+use wire::v2::{PodCommand, PodContainer, PodStatus};
+use wire::v3::AppSummary;
 
 /// Show one pod and its instances.
 #[derive(Clone, Debug, Args)]

@@ -5,8 +5,8 @@ use crate::session::Session;
 use crate::table::{Cell, Table, Tone};
 use crate::text;
 use crate::verbs::task;
-use api::v2::ContainerStatus;
 use clap::Args;
+use wire::v2::ContainerStatus;
 
 /// Show how each container of a pod is.
 #[derive(Clone, Debug, Args)]

@@ -6,8 +6,8 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
 use crate::verbs::change::{self, UNCHANGED, Wait};
-use api::v2::Pod;
 use clap::Args;
+use wire::v2::Pod;
 
 /// Change a pod from a file, which is the whole truth about it: what is not there takes its default.
 #[derive(Clone, Debug, Args)]

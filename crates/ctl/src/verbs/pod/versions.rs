@@ -6,8 +6,8 @@ use crate::session::Session;
 use crate::table::Cell;
 use crate::text;
 use crate::verbs::history;
-use api::v2::Pod;
 use clap::Args;
+use wire::v2::Pod;
 
 /// List the versions of a pod, newest first.
 #[derive(Clone, Debug, Args)]

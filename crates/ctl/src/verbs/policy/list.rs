@@ -5,8 +5,8 @@ use crate::error::Result;
 use crate::remote::Request;
 use crate::session::Session;
 use crate::table::Cell;
-use api::v3;
 use clap::Args;
+use wire::v3;
 
 /// List run policies: what apps of a group may ask for, and how much of their quotas is taken.
 #[derive(Clone, Debug, Args)]

@@ -6,9 +6,9 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
 use crate::verbs::change;
-use api::v2::Number;
-use api::v3;
 use clap::Args;
+use wire::v2::Number;
+use wire::v3;
 
 /// Say what the apps of a group may ask for, and how much they may take together. It takes the place of the one that there
 /// is; what is not said is allowed.

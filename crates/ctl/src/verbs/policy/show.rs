@@ -5,8 +5,8 @@ use crate::error::{Error, Kind, Result};
 use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
-use api::v3;
 use clap::Args;
+use wire::v3;
 
 /// Show the run policy of a group. Those of the groups around it hold for its apps as well.
 #[derive(Clone, Debug, Args)]

@@ -7,8 +7,8 @@ use crate::session::Session;
 use crate::verbs::change::{self, Wait};
 use crate::verbs::env;
 use crate::verbs::volume::notice;
-use api::v3::EnvironmentList;
 use clap::Args;
+use wire::v3::EnvironmentList;
 
 /// End a preview: nothing of it is left. One that has ended by itself is no failure.
 #[derive(Clone, Debug, Args)]

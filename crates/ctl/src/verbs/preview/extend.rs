@@ -5,8 +5,8 @@ use crate::error::Result;
 use crate::remote::Request;
 use crate::session::Session;
 use crate::verbs::{change, env};
-use api::v3::{Environment, EnvironmentRequest};
 use clap::Args;
+use wire::v3::{Environment, EnvironmentRequest};
 
 /// Have a preview go on for longer.
 #[derive(Clone, Debug, Args)]

@@ -7,8 +7,8 @@ use crate::session::Session;
 use crate::text;
 use crate::verbs::change::{self, Wait};
 use crate::verbs::env;
-use api::v3::{Environment, EnvironmentRequest};
 use clap::Args;
+use wire::v3::{Environment, EnvironmentRequest};
 
 /// Give a preview another image, or one more app of its base. Those of its apps that call it find it.
 #[derive(Clone, Debug, Args)]

@@ -6,8 +6,8 @@ use crate::session::Session;
 use crate::text;
 use crate::verbs::change::{self, Wait};
 use crate::verbs::env;
-use api::v3::EnvironmentRequest;
 use clap::Args;
+use wire::v3::EnvironmentRequest;
 
 /// Run the apps that a pull request changes, beside all others of a base. Called again, it brings what is new.
 #[derive(Clone, Debug, Args)]

@@ -7,11 +7,11 @@ use crate::error::{Error, Kind, Result};
 use crate::file::{self, Reading};
 use crate::remote::Request;
 use crate::session::Session;
-use api::v3::{AppSummary, Release, ReleaseContent, ReleaseList};
 use clap::Args;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use wire::v3::{AppSummary, Release, ReleaseContent, ReleaseList};
 
 /// A first release is called so.
 const FIRST: &str = "0.1.0";
@@ -139,7 +139,7 @@ fn commits(session: &Session<'_>, since: &str) -> Vec<Commit> {
 
 fn committed_at(session: &Session<'_>) -> Option<String> {
     let seconds: u64 = session.git(&["log", "-1", "--format=%ct"])?.trim().parse().ok()?;
-    Some(api::time::of_seconds(seconds))
+    Some(wire::time::of_seconds(seconds))
 }
 
 fn sha_of(it: &Release) -> &str {

@@ -5,10 +5,10 @@ use crate::diff::between;
 use crate::error::Result;
 use crate::session::Session;
 use crate::text;
-use api::v3;
 use clap::Args;
 use serde_json::Value;
 use std::collections::BTreeMap;
+use wire::v3;
 
 /// Say what differs between two releases.
 #[derive(Clone, Debug, Args)]

@@ -5,8 +5,8 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::Cell;
 use crate::text;
-use api::v3::{Release, ReleaseList};
 use clap::Args;
+use wire::v3::{Release, ReleaseList};
 
 /// List releases, the newest first.
 #[derive(Clone, Debug, Args)]

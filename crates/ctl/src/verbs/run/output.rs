@@ -6,10 +6,10 @@ use crate::session::Session;
 use crate::sse::Event;
 use crate::stream::Stream;
 use crate::table::Tone;
-use api::v3::{JobRun, LogLines, LogNotice, LoggedLine};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use std::collections::BTreeMap;
+use wire::v3::{JobRun, LogLines, LogNotice, LoggedLine};
 
 /// How many polls without new output to wait for the end of a finished run's output: 30 seconds.
 const END_POLLS: u32 = 300;

@@ -10,13 +10,13 @@ use crate::session::Session;
 use crate::table::Table;
 use crate::text::{self, input};
 use crate::verbs::init::project::{ComposeOptions, ComposeProject};
-use api::v3;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::fs::File;
+use wire::v3;
 
 /// The server's limit on the size of a value, checked here so that no secret is set if one is too large.
 const MAX_VALUE_BYTES: usize = 64 << 10;

@@ -5,8 +5,8 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::Cell;
 use crate::text;
-use api::v3;
 use clap::Args;
+use wire::v3;
 
 /// List secrets: when each was set last, by whom, and which apps have it.
 #[derive(Clone, Debug, Args)]

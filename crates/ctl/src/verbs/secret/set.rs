@@ -7,13 +7,13 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::text::{self, input};
 use crate::verbs::change::{self, Accepted, Wait};
-use api::v2::DeploymentResult;
-use api::v3;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
 use serde_json::json;
 use std::fs::File;
+use wire::v2::DeploymentResult;
+use wire::v3;
 
 /// Give a secret a value, or another one: from stdin, or from a file; never from what is typed behind the verb, which others
 /// on the machine can read.

@@ -6,8 +6,8 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::Cell;
 use crate::text;
-use api::v3;
 use clap::Args;
+use wire::v3;
 
 /// List the values of a secret that are kept, newest first: when each was set, and by whom.
 #[derive(Clone, Debug, Args)]

@@ -3,8 +3,8 @@
 use crate::error::{Error, Kind, Result};
 use crate::session::Session;
 use crate::table::Card;
-use api::snapshot;
 use clap::Args;
+use control::snapshot;
 
 /// Say of which cluster a snapshot is, and how much is in it. One that was cut or changed is refused. `-o json` has its apps.
 #[derive(Clone, Debug, Args)]

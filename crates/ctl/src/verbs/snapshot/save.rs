@@ -4,8 +4,8 @@ use crate::error::{Error, Kind, Result};
 use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
-use api::snapshot;
 use clap::Args;
+use control::snapshot;
 
 /// Write all that the cluster knows to a file, with everything that was acknowledged before. The cluster goes on meanwhile.
 #[derive(Clone, Debug, Args)]

@@ -6,8 +6,8 @@ use crate::session::Session;
 use crate::text;
 use crate::verbs::change::{self, Accepted, Wait};
 use crate::verbs::volume::notice;
-use api::v2::{DeploymentResult, TaskList};
 use clap::Args;
+use wire::v2::{DeploymentResult, TaskList};
 
 /// Kill tasks; others take their places.
 #[derive(Clone, Debug, Args)]

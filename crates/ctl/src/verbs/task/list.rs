@@ -4,8 +4,8 @@ use crate::error::Result;
 use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
-use api::v2::TaskList;
 use clap::Args;
+use wire::v2::TaskList;
 
 /// List tasks, of one app or of all.
 #[derive(Clone, Debug, Args)]

@@ -5,9 +5,9 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
 use crate::verbs::volume::notice;
-use api::v2::{TaskList, TaskSingle};
 use clap::Args;
 use serde_json::json;
+use wire::v2::{TaskList, TaskSingle};
 
 /// Kill one task; another takes its place.
 #[derive(Clone, Debug, Args)]

@@ -4,10 +4,10 @@ use crate::error::{Error, Kind, Result};
 use crate::remote::Request;
 use crate::session::Session;
 use crate::text;
-use api::v3;
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use serde_json::json;
+use wire::v3;
 
 /// Make a token for a person or a program, and print it once. The first one of a cluster is an admin's for `/`, and from
 /// then on whoever has none may do nothing.

@@ -4,8 +4,8 @@ use crate::error::Result;
 use crate::remote::Request;
 use crate::session::Session;
 use crate::table::Cell;
-use api::v3;
 use clap::Args;
+use wire::v3;
 
 /// List who has a token, and for what.
 #[derive(Clone, Debug, Args)]

@@ -6,8 +6,8 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::{Cell, Table};
 use crate::text;
-use api::v3::{StoredVolume, VolumeList};
 use clap::Args;
+use wire::v3::{StoredVolume, VolumeList};
 
 /// List persistent volumes, including unused and retained ones.
 #[derive(Clone, Debug, Args)]

@@ -6,9 +6,9 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::Tone;
 use crate::text;
-use api::v3::{StoredVolume, VolumeList};
 use clap::Args;
 use std::collections::BTreeMap;
+use wire::v3::{StoredVolume, VolumeList};
 
 /// The option of commands that remove apps.
 #[derive(Clone, Debug, Args)]

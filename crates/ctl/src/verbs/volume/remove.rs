@@ -5,8 +5,8 @@ use crate::error::{Error, Kind, Result};
 use crate::session::Session;
 use crate::text;
 use crate::verbs::change;
-use api::v3::StoredVolume;
 use clap::Args;
+use wire::v3::StoredVolume;
 
 /// Destroy retained or unused volumes and their data. Without a terminal, this needs --yes.
 #[derive(Clone, Debug, Args)]

@@ -6,10 +6,10 @@ use crate::remote::Request;
 use crate::session::Session;
 use crate::table::Tone;
 use crate::text;
-use api::v3::{StoredVolume, VolumeRestore, VolumeRestoreRequest};
 use clap::Args;
 use serde_json::json;
 use std::time::Duration;
+use wire::v3::{StoredVolume, VolumeRestore, VolumeRestoreRequest};
 
 /// Give a retained or unused volume back to an app.
 #[derive(Clone, Debug, Args)]
@@ -28,7 +28,7 @@ pub struct Restore {
     #[arg(long)]
     wait: bool,
     /// Stop waiting after this time
-    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = api::time::parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = wire::time::parse_duration)]
     timeout: Duration,
 }
 

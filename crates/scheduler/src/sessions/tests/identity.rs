@@ -1,7 +1,7 @@
 //! Who an agent is: renamed nodes, and directories that were copied.
 
 use super::*;
-use cluster::catalog::{Gone, Writer};
+use model::catalog::{Gone, Writer};
 
 impl Desk {
     /// An agent's process with a life of its own.
@@ -109,7 +109,7 @@ fn who_writes_to_a_shared_consul_is_told_whose_entries_nobody_looks_after() {
     desk.say(link, FromAgent::Writers { writers });
     let gone = Gone { as_of: desk.state.index(), writers: gone };
     assert_eq!(desk.letters(link), [Letter::Say(ToAgent::Gone { gone })]);
-    let many = (0..=cluster::catalog::MAX_WRITERS as u64).map(Writer::Agent).collect();
+    let many = (0..=model::catalog::MAX_WRITERS as u64).map(Writer::Agent).collect();
     desk.say(link, FromAgent::Writers { writers: many });
     assert_eq!(desk.letters(link), [Letter::End], "no agent tells of so many");
 }

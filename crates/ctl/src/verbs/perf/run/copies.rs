@@ -10,13 +10,13 @@ use crate::session::Session;
 use crate::table::Tone;
 use crate::verbs::perf::blocks::{Sides, patiently};
 use crate::verbs::{change, deploy, env};
-use api::v2::{AppSingle, DeploymentResult, Task};
-use api::v3::{AppSummary, Deployed, EnvironmentRequest, Usage, Used};
 use perf::measured::{Pair, Side};
 use perf::reading::Reading;
 use serde_json::{Map, Value, json};
 use std::time::Duration;
 use tokio::task::JoinSet;
+use wire::v2::{AppSingle, DeploymentResult, Task};
+use wire::v3::{AppSummary, Deployed, EnvironmentRequest, Usage, Used};
 
 /// What is left where nobody ended it goes so long after the last run began.
 const KEPT: Duration = Duration::from_hours(1);
@@ -166,8 +166,8 @@ impl Copies {
         self.settle(session, deployed.deployment.id, LOAD_TIMEOUT).await?;
         let (summary, _) = session.ask::<AppSummary>(Request::get(format!("/v3/apps{id}"))).await?;
         let run = summary.job.and_then(|it| it.runs.into_iter().next()).unwrap_or_default();
-        let Some(began) = api::time::parse(&run.started_at) else { return Ok(Vec::new()) };
-        let since = api::time::print(began.plus_ms((SPAN_S + 1) * 1000));
+        let Some(began) = wire::time::parse(&run.started_at) else { return Ok(Vec::new()) };
+        let since = wire::time::print(began.plus_ms((SPAN_S + 1) * 1000));
         let until = run.ended_at.unwrap_or_default();
         let all = usage(session, task, &since).await?;
         Ok(all.into_iter().filter(|it| (&since..=&until).contains(&&it.time)).collect())
@@ -224,7 +224,7 @@ async fn usage(session: &Session<'_>, task: &Task, since: &str) -> Result<Vec<Us
 
 /// From when it was placed until it was healthy; without health checks, until it ran.
 fn start(task: &Task) -> Option<Duration> {
-    let time = |it: &Option<String>| api::time::parse(it.as_deref()?);
+    let time = |it: &Option<String>| wire::time::parse(it.as_deref()?);
     let healthy = task.health_check_results.iter().flatten().filter_map(|it| time(&it.first_success)).max();
     let served = healthy.max(time(&task.started_at))?;
     Some(Duration::from_millis(served.0.saturating_sub(time(&task.staged_at)?.0)))

@@ -1,9 +1,9 @@
 //! What a copy of an app is that runs beside it: in nobody's way, and asked by nobody but us.
 
 use crate::appfile::is_job;
-use api::definition::BESIDE;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
+use wire::definition::BESIDE;
 
 /// What the app alone has: by its labels it is found, and sent requests.
 const OWN: [&str; 4] = ["dependencies", "labels", "requirePorts", "version"];

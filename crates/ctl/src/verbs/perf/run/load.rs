@@ -67,7 +67,7 @@ fn header(typed: &str) -> Result<(HeaderName, HeaderValue), String> {
 }
 
 fn lasting(typed: &str) -> Result<Duration, String> {
-    let lasting = api::time::parse_duration(typed)?;
+    let lasting = wire::time::parse_duration(typed)?;
     // What instances use is measured every five seconds, and known for an hour.
     let is_one = (Duration::from_secs(5)..=Duration::from_mins(30)).contains(&lasting);
     if is_one {

@@ -1,9 +1,9 @@
 //! What a run has shown, made of what was measured in it.
 
 use super::load::Sent;
-use api::v3::Used;
 use perf::reading::{Better, Reading, Value};
 use std::time::Duration;
+use wire::v3::Used;
 
 /// Who uses less than this part of a core does nothing: what is left is chance.
 const IDLE_CPUS: f64 = 0.005;
@@ -118,7 +118,7 @@ fn quantile(values: &[f64], part: f64) -> Option<f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use api::v2::Number;
+    use wire::v2::Number;
 
     fn used(cpus: f64, memory: u64, network: u64) -> Used {
         Used {

@@ -1,0 +1,338 @@
+//! Why something is as it is, and what would help, with the lines for a shell that go on from there.
+
+use super::own::{HELD, deployment_report, evidence, instance_counts, is_held};
+use super::{app_map, app_status, pod, task_id};
+use crate::v2::DeclinedOfferStep;
+use crate::words::word;
+use crate::{time, v3};
+use cluster::evacuation::{Evacuation, Stay, Why};
+use cluster::explain::Waiting;
+use cluster::remedy::{self, Fix, Remedy};
+use cluster::status::{self, Word};
+use cluster::{
+    App, AppVersion, Condition, Constraint, Deployment, Failure, Goal, Health, Instance, InstanceId, Moment, Node,
+    NodeId, NodeStatus, State, StopReason, Trust, explain,
+};
+use control::Held;
+use serde_json::{Map, Value};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// So many apps are named where the next thing to do is to look at each.
+const NEXT_MAX: usize = 5;
+
+/// Why an app is as it is, node by node, and what would place what it misses.
+pub fn explanation(state: &State, app: &App, now: Moment) -> v3::Explanation {
+    let how = status::of(state, app, now);
+    let waiting = explain::app(state, app, now);
+    let deployment = app.deployment.and_then(|it| state.deployment(it));
+    let reasons = waiting.iter().flat_map(|it| &it.reasons).map(|(reason, declined, processed)| DeclinedOfferStep {
+        reason: reason.name().to_owned(),
+        declined: *declined,
+        processed: *processed,
+    });
+    let nodes = waiting.iter().flat_map(|it| &it.nodes).map(|(node, reason, detail)| v3::NodeExplanation {
+        node: node.to_string(),
+        reason: reason.name().to_owned(),
+        detail: detail.clone(),
+    });
+    let is_well = matches!(how.word, Word::Running | Word::Suspended) && !app.is_blocked();
+    let needs_room = matches!(how.word, Word::Waiting | Word::Lost);
+    let closest = needs_room.then(|| remedy::closest(state, app, now)).flatten();
+    let remedies = if needs_room { remedy::of(state, app, now) } else { Vec::new() };
+    v3::Explanation {
+        app: app.id.to_string(),
+        how: app_status(&how),
+        instances: instance_counts(state, app),
+        missing: waiting.as_ref().map_or(0, |it| it.count),
+        deployment: app.deployment.map(|it| it.to_string()),
+        waiting: match deployment {
+            Some(it) => explain::deployment(state, it, now),
+            None if is_well => Vec::new(),
+            None => explain::sentences(state, app, now),
+        },
+        reasons: reasons.collect(),
+        nodes: nodes.collect(),
+        closest: closest.map(|it| v3::ClosestNode {
+            node: it.node,
+            lacks: it.lacks.iter().map(cluster::place::Hurdle::shortfall).collect(),
+        }),
+        suggestions: remedies.iter().map(|it| suggestion(app, it)).collect(),
+        evidence: app.last_failure.as_ref().map(|it| evidence(&app.id, it)),
+    }
+}
+
+/// What draining this node would do.
+pub fn drain(state: &State, node: &NodeId, it: &Evacuation) -> v3::Drain {
+    let moves = it.moves.iter().map(|(app, to)| v3::Move {
+        app: app.to_string(),
+        to: to.iter().map(|(node, n)| (node.to_string(), *n)).collect(),
+    });
+    let stays = it.stays.iter().map(|Stay { app, n, why }| {
+        let (why, remedies) = match why {
+            Why::Volume => ("its volumes are there".to_owned(), &[][..]),
+            Why::Job => ("it is a job, which ends by itself".to_owned(), &[][..]),
+            Why::NoPlace(refused, remedies) => (no_place(refused, node), &remedies[..]),
+        };
+        let live = state.live_app(app);
+        let suggestions = live.iter().flat_map(|app| remedies.iter().map(|it| suggestion(app, it))).collect();
+        v3::Stay { app: app.to_string(), instances: *n, why, suggestions }
+    });
+    v3::Drain { moves: moves.collect(), stays: stays.collect() }
+}
+
+/// Why no node but this one takes an app, by the first that does not for each reason.
+fn no_place(it: &Waiting, own: &NodeId) -> String {
+    let mut reasons = BTreeMap::new();
+    for (node, reason, detail) in it.nodes.iter().filter(|(node, ..)| node != own) {
+        reasons.entry(reason.name()).or_insert_with(|| format!("{node}: {detail}"));
+    }
+    let reasons: Vec<String> = reasons.into_values().collect();
+    if reasons.is_empty() {
+        "there is no other node".to_owned()
+    } else {
+        format!("no other node takes it ({})", reasons.join("; "))
+    }
+}
+
+/// Prints a change that would help.
+fn suggestion(app: &App, remedy: &Remedy) -> v3::Suggestion {
+    let version = AppVersion { spec: remedy.spec.clone(), ..(*app.current).clone() };
+    let is_pod = app.current.spec.run.pod.is_some();
+    let (before, after) = [&*app.current, &version].map(|it| definition(it, is_pod)).into();
+    let mut assigned = Vec::new();
+    assign(&before, &after, "", &mut assigned);
+    // Its own deployment holds it mostly.
+    let force = if app.deployment.is_some() { " --force" } else { "" };
+    let command = format!("ekiden app update {} {}{force}", app.id, assigned.join(" "));
+    v3::Suggestion {
+        what: remedy.fixes.iter().map(words).collect::<Vec<_>>().join(", "),
+        set: patch(&before, &after),
+        command: (!is_pod).then_some(command),
+    }
+}
+
+fn definition(version: &AppVersion, is_pod: bool) -> Value {
+    if is_pod { serde_json::to_value(pod(version)).unwrap_or_default() } else { Value::Object(app_map(version)) }
+}
+
+/// The merge patch (RFC 7396) that makes one value of another.
+fn patch(before: &Value, after: &Value) -> Value {
+    let (Value::Object(before), Value::Object(after)) = (before, after) else { return after.clone() };
+    let gone = before.keys().filter(|it| !after.contains_key(*it)).map(|it| (it.clone(), Value::Null));
+    let changed = after.iter().filter(|(name, it)| before.get(*name) != Some(it));
+    let changed = changed.map(|(name, it)| (name.clone(), patch(before.get(name).unwrap_or(&Value::Null), it)));
+    Value::Object(changed.chain(gone).collect::<Map<_, _>>())
+}
+
+/// The same as `ekiden app update` takes it: each place that differs, with its value.
+fn assign(before: &Value, after: &Value, place: &str, assigned: &mut Vec<String>) {
+    let at = |name: &str| if place.is_empty() { name.to_owned() } else { format!("{place}.{name}") };
+    match (before, after) {
+        _ if before == after => {}
+        (Value::Object(old), Value::Object(new)) => {
+            for name in old.keys().filter(|it| !new.contains_key(*it)) {
+                assigned.push(format!("{}=null", at(name)));
+            }
+            for (name, it) in new {
+                assign(old.get(name).unwrap_or(&Value::Null), it, &at(name), assigned);
+            }
+        }
+        (Value::Array(old), Value::Array(new)) if old.len() == new.len() => {
+            for (n, (old, new)) in old.iter().zip(new).enumerate() {
+                assign(old, new, &at(&n.to_string()), assigned);
+            }
+        }
+        _ => assigned.push(word(&format!("{place}={after}"))),
+    }
+}
+
+/// What is changed, in words.
+fn words(fix: &Fix) -> String {
+    let cores = |milli: u64| milli as f64 / 1000.0;
+    match fix {
+        Fix::Cpus(now, before) => format!("cpus {} instead of {}", cores(*now), cores(*before)),
+        Fix::Memory(now, before) => format!("mem {} instead of {}", now >> 20, before >> 20),
+        Fix::Disk(now, before) => format!("disk {} instead of {}", now >> 20, before >> 20),
+        Fix::Instances(now, before) => format!("instances {now} instead of {before}"),
+        Fix::Port(port) => format!("any host port instead of {port}"),
+        Fix::Constraint(Constraint { field, operator, value }) => {
+            let value = value.as_deref().map(|it| format!(" {it}")).unwrap_or_default();
+            format!("without the constraint {field} {}{value}", operator.name())
+        }
+        Fix::StopFirst => "minHealthy 0, so that the old instance stops first and frees its host port".to_owned(),
+        Fix::Role => "nodes of any role".to_owned(),
+        Fix::Parameter(parameter) => format!("without the Docker parameter {parameter}"),
+    }
+}
+
+/// What a deployment waits for, or why it ended as it did.
+pub fn deployment_account(state: &State, it: &Deployment, now: Moment) -> v3::Account {
+    let report = deployment_report(state, it, now);
+    let because = match report.status.as_str() {
+        "succeeded" => vec!["every change is as wanted".to_owned()],
+        "superseded" => vec![format!("a later change took over: {}", report.by.unwrap_or_default())],
+        "rolledBack" => vec![format!("somebody had it rolled back: {}", report.by.unwrap_or_default())],
+        "cancelled" => vec!["somebody ended it; what it had done by then stays".to_owned()],
+        "failed" => {
+            let back = report.by.map(|by| format!("it is rolled back: {by}"));
+            report.waiting.into_iter().chain(back).collect()
+        }
+        _ if report.waiting.is_empty() => vec!["it goes on".to_owned()],
+        _ => report.waiting,
+    };
+    let open = it.changes.iter().filter(|(_, it)| !it.settled).filter_map(|(app, _)| state.live_app(app));
+    let is_troubled = |it: &&Arc<App>| !matches!(status::of(state, it, now).word, Word::Deploying | Word::Running);
+    let troubled = open.filter(is_troubled).take(NEXT_MAX).map(|it| format!("ekiden explain {}", it.id));
+    let back = it.is_active().then(|| format!("ekiden deployment rollback {}", it.id));
+    v3::Account {
+        kind: "deployment".to_owned(),
+        id: it.id.to_string(),
+        since: Some(it.ended_at.map_or(report.version, time::print)),
+        status: report.status,
+        because,
+        evidence: report.evidence.into_iter().next(),
+        next: troubled.chain(back).collect(),
+    }
+}
+
+/// How an instance is, or why it ended; none if nothing is known of it any more.
+pub fn instance_account(state: &State, id: InstanceId, now: Moment) -> Option<v3::Account> {
+    let failures = state.apps().filter_map(|it| Some((&it.id, it.last_failure.as_ref()?)));
+    let kept = state.deployments().flat_map(|it| &it.failures);
+    let failed = failures.chain(kept).filter(|it| it.1.instance == id).max_by_key(|it| it.1.evidence.is_some());
+    let there = state.instance(id);
+    let app = there.map(|it| &it.app).or(failed.map(|it| it.0))?;
+    let (status, since, because) = match (there, failed) {
+        (Some(it), _) if !it.has_ended() => alive(state, it, now),
+        (_, Some((_, failure))) => ("failed", Some(failure.at), vec![failure_in_words(failure)]),
+        (Some(it), None) => ("ended", None, vec![it.message.clone()]),
+        (None, None) => return None,
+    };
+    let logs = format!("ekiden logs {app} --instance {id}");
+    let next = failed.map(|_| format!("ekiden explain {app}")).into_iter().chain([logs]);
+    Some(v3::Account {
+        kind: "instance".to_owned(),
+        id: task_id(app, id),
+        status: status.to_owned(),
+        since: since.map(time::print),
+        because,
+        evidence: failed.map(|(app, failure)| evidence(app, failure)),
+        next: next.collect(),
+    })
+}
+
+fn failure_in_words(it: &Failure) -> String {
+    format!("on {}: {}", it.node, it.message)
+}
+
+/// How one is that has not ended.
+fn alive(state: &State, it: &Instance, now: Moment) -> (&'static str, Option<cluster::Timestamp>, Vec<String>) {
+    let node = &it.node;
+    if state.is_unreachable(it) {
+        let since = state.node(node).and_then(|it| it.lost_since());
+        return ("lost", since, vec![format!("its node {node} is lost; it may still run")]);
+    }
+    if let Goal::Stop(reason) = it.goal {
+        return ("ending", None, vec![format!("on {node}: {}", stop_in_words(reason))]);
+    }
+    if it.condition == Condition::Staging {
+        let doing = if it.message.is_empty() { "its agent has not spoken of it yet" } else { &it.message };
+        return ("starting", Some(it.launched_at), vec![format!("on {node}: {doing}")]);
+    }
+    let cause = it.checks.iter().filter(|it| !it.alive).find_map(|it| it.last_failure_cause.as_ref());
+    let waits = state.app(&it.app).and_then(|app| explain::instance(state, app, it, now));
+    let status = match it.health {
+        Health::Unhealthy | Health::Failed => "unhealthy",
+        Health::Healthy => "healthy",
+        Health::Unknown => "running",
+    };
+    let failing = cause.filter(|_| status == "unhealthy").map(|it| format!("its health check fails: {it}"));
+    let because = failing.or_else(|| waits.map(|it| format!("instances like this one {it}")));
+    (status, it.started_at, because.into_iter().collect())
+}
+
+const fn stop_in_words(reason: StopReason) -> &'static str {
+    match reason {
+        StopReason::Replaced => "a newer version took its place",
+        StopReason::Surplus => "there were more than wanted",
+        StopReason::Removed => "its app was deleted",
+        StopReason::Killed => "somebody killed it",
+        StopReason::Unhealthy => "its health checks failed too often",
+        StopReason::Ended => "it had ended by itself, and its container is removed",
+        StopReason::Lost => "its node was lost, and another one took its place",
+        StopReason::Stuck => "it did not start in time",
+        StopReason::Drained => "its node was drained or it was told to move, and another one took its place elsewhere",
+        StopReason::Overdue => "it was a job's, and took longer than a try of it may take",
+    }
+}
+
+/// Why a node takes nothing new, or is tried with care.
+pub fn node_account(state: &State, held: Option<&Held>, node: &Node, now: Moment) -> v3::Account {
+    let address = &node.description.address;
+    let seconds = |until: Moment| until.since_ms(now).div_ceil(1000);
+    let mut because = Vec::new();
+    let mut next = Vec::new();
+    let (status, since) = match &node.status {
+        NodeStatus::Lost { since, .. } => {
+            because.push("its agent has not been heard of for too long; its containers may still run".to_owned());
+            let waiting = state.instances_on(node).filter(|it| it.is_wanted()).count();
+            if waiting > 0 {
+                because.push(format!("{waiting} instances on it shall run, and have no successor yet"));
+            }
+            next.push(format!("ssh {address} systemctl status ekiden-agent"));
+            ("lost", Some(*since))
+        }
+        _ if is_held(held, node.id()) => {
+            because.push(HELD.to_owned());
+            next.extend(["ekiden breaker show".to_owned(), format!("ssh {address} systemctl status ekiden-agent")]);
+            ("silent", held.map(|it| it.since))
+        }
+        NodeStatus::Degraded { reason } => {
+            because.push(format!("its agent says that nothing new would start: {reason}"));
+            next.push(format!("ssh {address} journalctl -u ekiden-agent -n 50"));
+            ("degraded", None)
+        }
+        NodeStatus::Ready if let Some(cordon) = &node.cordon => {
+            because.push(format!("it {}", cordon.told()));
+            next.extend([
+                format!("ekiden node drain {} --dry-run", node.id()),
+                format!("ekiden node uncordon {}", node.id()),
+            ]);
+            (if cordon.drains { "draining" } else { "cordoned" }, Some(cordon.since))
+        }
+        NodeStatus::Ready => match node.trust(now) {
+            Trust::Full => ("ready", None),
+            trust => {
+                because.extend(node.degraded());
+                because.push(match trust {
+                    Trust::Rests(until) => format!("it rests, and is tried again in {} s", seconds(until)),
+                    Trust::Trial { taken: true } => "it is being tried with one instance".to_owned(),
+                    _ => "it is tried with the next instance that fits".to_owned(),
+                });
+                next.push(format!("ssh {address} journalctl -u ekiden-agent -n 50"));
+                ("degraded", None)
+            }
+        },
+    };
+    for (cause, it) in node.trouble.iter().flat_map(|it| &it.failures) {
+        let (n, ago) = (it.remembered(now), now.since_ms(it.at) / 1000);
+        if n > 0 {
+            because.push(format!("{n} times lately {cause}, last {ago} s ago: {}", it.words));
+        }
+    }
+    if !node.orphans.is_empty() {
+        because.push(format!("{} containers on it are nobody's", node.orphans.len()));
+        next.push("ekiden orphan list".to_owned());
+    }
+    let since = since.map(time::print);
+    v3::Account {
+        kind: "node".to_owned(),
+        id: node.id().to_string(),
+        status: status.to_owned(),
+        since,
+        because,
+        evidence: None,
+        next,
+    }
+}

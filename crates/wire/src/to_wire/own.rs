@@ -1,0 +1,321 @@
+//! Ekiden's own `/v3`.
+
+use super::{is_listed, task};
+use crate::v2::{LockingDeployment, Number};
+use crate::{time, v3};
+use cluster::{
+    App, AppId, AppVersion, Asker, Cordon, Deployment, DeploymentId, FAILURES_KEPT, Failing, Failure, Lock, Moment,
+    Node, NodeCondition, NodeId, NodeStatus, Outcome, Provenance, Resources, State, Tally, Timestamp, explain,
+};
+use control::Held;
+use model::protocol::task_id;
+
+/// Why a silent node is not given up.
+pub(super) const HELD: &str =
+    "its agent is not heard of, as are those of most nodes: none is given up, and nothing is replaced";
+
+/// Whether a node is one of those that are not given up, because most are silent.
+pub(super) fn is_held(held: Option<&Held>, node: &NodeId) -> bool {
+    held.is_some_and(|it| it.silent.contains(node))
+}
+
+/// Prints a node, with its instances where asked for.
+pub fn node(state: &State, held: Option<&Held>, it: &Node, with_tasks: bool) -> v3::Node {
+    let (status, reason, lost_since) = match (&it.status, it.degraded()) {
+        (NodeStatus::Lost { since, .. }, _) => ("lost", None, Some(time::print(*since))),
+        _ if is_held(held, it.id()) => ("silent", Some(HELD.to_owned()), None),
+        _ if let Some(cordon) = &it.cordon => {
+            (if cordon.drains { "draining" } else { "cordoned" }, Some(cordon.told()), None)
+        }
+        (_, Some(reason)) => ("degraded", Some(reason), None),
+        _ => ("ready", None, None),
+    };
+    let description = &it.description;
+    v3::Node {
+        name: it.id().to_string(),
+        address: description.address.clone(),
+        status: status.to_owned(),
+        reason,
+        lost_since,
+        cordon: it.cordon.as_deref().map(|it| cordon(state, it)),
+        capacity: resources(&description.capacity),
+        used: resources(&it.used),
+        ports: v3::PortRange { first: description.ports.first, last: description.ports.last },
+        used_ports: it.ports.len() as u32,
+        attributes: description.attributes.clone(),
+        versions: description.versions.clone(),
+        n_instances: it.instances.len() as u32,
+        conditions: it.conditions().into_iter().map(|(kind, message)| condition(it, kind, message)).collect(),
+        orphans: orphans(it).collect(),
+        tasks: with_tasks
+            .then(|| state.instances_on(it).filter(|it| is_listed(it)).map(|it| task(state, it)).collect()),
+    }
+}
+
+fn condition(node: &Node, kind: NodeCondition, message: String) -> v3::NodeCondition {
+    let since = node.wrong_since.get(&kind).copied().map(time::print);
+    v3::NodeCondition { name: kind.name().to_owned(), since, message }
+}
+
+fn cordon(state: &State, it: &Cordon) -> v3::Cordon {
+    v3::Cordon {
+        drain: it.drains,
+        by: it.by.clone(),
+        reason: it.reason.clone(),
+        since: time::print(it.since),
+        until: it.until.map(|until| time::print(state.time().plus_ms(until.since_ms(state.moment())))),
+    }
+}
+
+/// Prints whether silent nodes are given up.
+pub fn breaker(state: &State, held: Option<Held>) -> v3::Breaker {
+    let (silent, since) = held.map(|it| (it.silent, time::print(it.since))).unzip();
+    let silent: Vec<NodeId> = silent.unwrap_or_default();
+    let nodes = silent.iter().filter_map(|it| state.node(it));
+    v3::Breaker {
+        open: since.is_some(),
+        since,
+        n_nodes: state.nodes().filter(|it| !it.is_lost()).count() as u32,
+        n_instances: nodes.flat_map(|it| state.instances_on(it)).filter(|it| it.is_wanted()).count() as u32,
+        silent: silent.iter().map(ToString::to_string).collect(),
+    }
+}
+
+/// Prints the containers on a node that no assignment covers.
+pub fn orphans(node: &Node) -> impl Iterator<Item = v3::Orphan> + '_ {
+    node.orphans.iter().map(|(id, it)| v3::Orphan {
+        id: id.to_string(),
+        node: node.id().to_string(),
+        app: it.app.clone(),
+        made_by: it.made_by.clone(),
+        running: it.running,
+        reason: it.reason.text().to_owned(),
+        since: time::print(it.since),
+        removing: it.doomed,
+    })
+}
+
+fn resources(it: &Resources) -> v3::Resources {
+    let mib = |bytes: u64| Number(bytes as f64 / 1_048_576.0);
+    v3::Resources { cpus: Number(it.cpu_milli as f64 / 1000.0), mem: mib(it.memory_bytes), disk: mib(it.disk_bytes) }
+}
+
+/// Prints a deployment, under way or ended.
+pub fn deployment_report(state: &State, it: &Deployment, now: Moment) -> v3::Deployment {
+    let by = match &it.outcome {
+        Some(Outcome::Superseded { by } | Outcome::RolledBack { by }) => Some(*by),
+        Some(Outcome::Failed { rolled_back_by, .. }) => *rolled_back_by,
+        None | Some(Outcome::Succeeded | Outcome::Cancelled) => None,
+    };
+    let changes = it.changes.iter().map(|(app, change)| v3::Change {
+        app: app.to_string(),
+        action: match (change.from, change.to) {
+            (_, None) => "remove",
+            (None, _) => "create",
+            _ if change.replaces => "replace",
+            _ => "scale",
+        }
+        .to_owned(),
+        from: change.from.map(time::print),
+        to: change.to.map(time::print),
+        settled: change.settled,
+        instances: state.app(app).filter(|_| it.is_active()).map(|app| instance_counts(state, app)),
+    });
+    v3::Deployment {
+        id: it.id.to_string(),
+        version: time::print(it.version),
+        status: status(it).to_owned(),
+        exit_code: it.outcome.as_ref().map(exit_code),
+        paused: it.paused.as_ref().map(|it| v3::Pause { by: asker(&it.by), since: time::print(it.at) }),
+        by: by.map(|it| it.to_string()),
+        ended_at: it.ended_at.map(time::print),
+        deadline_seconds: Some(it.deadline_ms / 1000).filter(|it| *it > 0),
+        rollback: it.rolls_back,
+        is_rollback: it.is_rollback,
+        provenance: provenance(&it.provenance),
+        changes: changes.collect(),
+        waiting: match &it.outcome {
+            Some(Outcome::Failed { reason, .. }) => vec![reason.clone()],
+            _ => explain::deployment(state, it, now),
+        },
+        evidence: evidence_of(state, it),
+    }
+}
+
+/// How a deployment is, in a word.
+pub fn status(it: &Deployment) -> &'static str {
+    match &it.outcome {
+        None => "running",
+        Some(Outcome::Succeeded) => "succeeded",
+        Some(Outcome::Superseded { .. }) => "superseded",
+        Some(Outcome::RolledBack { .. }) => "rolled-back",
+        Some(Outcome::Cancelled) => "cancelled",
+        Some(Outcome::Failed { .. }) => "failed",
+    }
+}
+
+/// What a CI job ends with; `ekiden deploy --wait` ends with the same (`docs/cli.md`).
+const fn exit_code(outcome: &Outcome) -> u8 {
+    match Failing::of(outcome) {
+        None => 0,
+        Some(Failing::Failed) => 3,
+        Some(Failing::RolledBack) => 5,
+        Some(Failing::Superseded | Failing::Cancelled) => 9,
+    }
+}
+
+pub(super) fn provenance(it: &Provenance) -> v3::Provenance {
+    let Provenance { by, comment, git, ci, release, environment, waited_ms: _ } = it;
+    let git = v3::Commit {
+        sha: text(&git.sha),
+        branch: text(&git.branch),
+        subject: text(&git.subject),
+        pr: text(&git.pr),
+        repo: text(&git.repo),
+    };
+    let ci = v3::Build { url: text(&ci.url), build: text(&ci.build), actor: text(&ci.actor) };
+    v3::Provenance {
+        requested_by: asker(by),
+        comment: text(comment),
+        git: Some(git).filter(|it| *it != v3::Commit::default()),
+        ci: Some(ci).filter(|it| *it != v3::Build::default()),
+        release: text(release),
+        environment: text(environment),
+    }
+}
+
+fn asker(it: &Asker) -> v3::Asker {
+    v3::Asker { name: text(&it.name), address: text(&it.address) }
+}
+
+/// A text, unless nothing was said.
+fn text(it: &str) -> Option<String> {
+    (!it.is_empty()).then(|| it.to_owned())
+}
+
+/// Prints a version of an app, and how it came.
+pub fn version_info(state: &State, app: &App, it: &AppVersion) -> v3::VersionInfo {
+    let arrival = app.arrivals.get(&it.version);
+    let is_active = |id: DeploymentId| state.deployment(id).is_some_and(|it| it.is_active());
+    let version = it.version;
+    let has_recovered = version == app.current.version && state.has_recovered(app);
+    let status = arrival.map(|it| match it.failed {
+        Some(Failing::Failed) if has_recovered => "succeeded",
+        Some(Failing::Failed) => "failed",
+        Some(Failing::RolledBack) => "rolled-back",
+        Some(Failing::Superseded) => "superseded",
+        Some(Failing::Cancelled) => "cancelled",
+        None if is_active(it.deployment) => "running",
+        None if app.gate.blocked.contains_key(&version) => "failed",
+        None => "succeeded",
+    });
+    let run = &it.spec.run;
+    let images = run.pod.iter().flat_map(|it| &it.containers).map(|it| it.image.as_str());
+    let digests = run.tagged().filter_map(|it| run.digests.get(it)).map(String::as_str);
+    v3::VersionInfo {
+        version: time::print(it.version),
+        wanted: it.version == app.current.version,
+        image: if run.pod.is_some() { images.collect::<Vec<_>>().join(", ") } else { run.image.clone() },
+        digest: digests.collect::<Vec<_>>().join(", "),
+        instances: it.spec.instances,
+        deployment: arrival.map(|it| it.deployment.to_string()),
+        status: status.map(str::to_owned),
+        provenance: arrival.map(|it| provenance(&it.provenance)).unwrap_or_default(),
+    }
+}
+
+/// How instances failed that a deployment launched: while it is under way, the last of each of its apps; afterwards those
+/// that it failed for.
+fn evidence_of(state: &State, it: &Deployment) -> Vec<v3::Evidence> {
+    if !it.is_active() {
+        return it.failures.iter().map(|(app, failure)| evidence(app, failure)).collect();
+    }
+    let open = it.changes.iter().filter(|(_, it)| !it.settled);
+    let last = open.filter_map(|(app, change)| {
+        let failure = state.app(app)?.last_failure.as_ref()?;
+        (Some(failure.version) == change.to).then(|| evidence(app, failure))
+    });
+    last.take(FAILURES_KEPT).collect()
+}
+
+/// Prints how an instance failed, and what it left behind.
+pub(super) fn evidence(app: &AppId, failure: &Failure) -> v3::Evidence {
+    let printed = v3::Evidence {
+        app: app.to_string(),
+        task: task_id(app, failure.instance),
+        node: failure.node.to_string(),
+        version: time::print(failure.version),
+        at: time::print(failure.at),
+        message: failure.message.clone(),
+        ..v3::Evidence::default()
+    };
+    let Some(it) = &failure.evidence else { return printed };
+    let line = |it: &cluster::LogLine| v3::LogLine {
+        at: it.at.clone(),
+        stream: it.stream.name().to_owned(),
+        text: it.text.clone(),
+    };
+    v3::Evidence {
+        container: text(&it.container),
+        exit_code: it.exit_code,
+        signal: it.signal().map(str::to_owned),
+        out_of_memory: it.out_of_memory,
+        error: text(&it.error),
+        health: it.health.as_ref().map(|it| v3::HealthAnswer {
+            at: time::print(it.at),
+            status: it.status,
+            cause: it.cause.clone(),
+            body: text(&it.body),
+        }),
+        lines: it.lines.iter().map(line).collect(),
+        more_lines: it.more_lines,
+        missing: text(&it.missing),
+        ..printed
+    }
+}
+
+/// Prints a lock or a pin. `now` is the wall clock's time and the cluster's own.
+pub fn lock(it: &Lock, now: (Timestamp, Moment)) -> v3::Lock {
+    lock_until(it, it.until_time(now.0, now.1))
+}
+
+/// Prints a lock or a pin that holds until then.
+pub fn lock_until(it: &Lock, until: Option<Timestamp>) -> v3::Lock {
+    v3::Lock {
+        id: it.id.to_string(),
+        path: it.path.to_string(),
+        kind: (if it.pinned.is_some() { "pin" } else { "manual" }).to_owned(),
+        owner: it.owner.clone(),
+        reason: it.reason.clone(),
+        link: Some(it.link.clone()).filter(|it| !it.is_empty()),
+        since: time::print(it.since),
+        until: until.map(time::print),
+        version: it.pinned.map(time::print),
+    }
+}
+
+/// Since when a deployment holds its apps, and what it waits for.
+pub fn locking_deployment(state: &State, id: DeploymentId, now: Moment) -> LockingDeployment {
+    let found = state.deployment(id).filter(|it| it.is_active());
+    LockingDeployment {
+        id: id.to_string(),
+        since: found.map(|it| time::print(it.version)),
+        waiting: found.map_or_else(Vec::new, |it| explain::deployment(state, it, now)),
+    }
+}
+
+/// What runs of an app, old and new.
+pub(super) fn instance_counts(state: &State, app: &App) -> v3::InstanceCounts {
+    let Tally { new, old, ending } = state.tally(app);
+    // While its deployment is paused it is brought to what it was: new are those of the wanted version all the same.
+    let turns_back = app.is_paused() && app.aim().is_some_and(|it| it.run != app.current.run);
+    let (new, old) = if turns_back { (old, new) } else { (new, old) };
+    v3::InstanceCounts {
+        wanted: if app.removing { 0 } else { app.current.spec.instances },
+        new_staged: new.staged,
+        new_running: new.running,
+        new_serving: new.serving,
+        old: old.len() + ending.len(),
+        old_serving: old.serving + ending.serving,
+    }
+}
