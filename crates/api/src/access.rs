@@ -7,7 +7,6 @@ use crate::context::{Api, NOTICES_WAITING_MAX};
 use crate::error::Error;
 use crate::printed::Definitions;
 use crate::routes::Endpoint;
-use crate::scoped::Scoped;
 use crate::told::Told;
 use crate::user::{Visitor, claimed, credentials, is_token};
 use cluster::{PathId, Principal, Refusal, Rejected, Role, State, TOKENS_MAX, Token};
@@ -183,7 +182,7 @@ pub(crate) const fn rule(endpoint: Endpoint) -> Access {
 /// What stays open is looked at so often, whether who opened it may still read it.
 const LOOK: Duration = Duration::from_secs(1);
 
-impl<C: ControlPlane> Api<C> {
+impl Api {
     /// Waits until who asks would be turned away: his token has ended or was revoked, or he has none and now needs one.
     /// For what stays open after it was admitted.
     pub(crate) fn until_unknown(&self, visitor: &Visitor) -> impl Future<Output = ()> + Send + 'static {
@@ -205,7 +204,7 @@ impl<C: ControlPlane> Api<C> {
     }
 }
 
-impl<C: ControlPlane> Api<Scoped<C>> {
+impl Api {
     /// Finds out who asks, before anything of the request is read but its head.
     ///
     /// # Errors

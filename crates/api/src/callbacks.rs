@@ -4,6 +4,7 @@
 //! slow or broken callback holds up nobody. What waits for it is bounded: a subscriber that falls too far behind
 //! misses what happened meanwhile. Subscriptions are kept by the leader, in memory, and end with its office.
 
+use crate::scoped::Scoped;
 use crate::told::{Frame, Told};
 use bytes::Bytes;
 use control::{ControlPlane, EventItem, Freshness};
@@ -47,8 +48,8 @@ pub(crate) enum Refused {
 
 /// Where events come from.
 #[derive(Clone, Debug)]
-pub(crate) struct Source<C> {
-    pub(crate) control: C,
+pub(crate) struct Source {
+    pub(crate) control: Scoped,
     pub(crate) told: Told,
     /// What is told beside the log.
     pub(crate) notices: broadcast::Sender<Frame>,
@@ -78,7 +79,7 @@ impl Callbacks {
     ///
     /// # Errors
     /// [`Refused`]: nothing is called that was not before.
-    pub(crate) fn add<C: ControlPlane>(&self, source: Source<C>, allowed: &[String], url: &str) -> Result<(), Refused> {
+    pub(crate) fn add(&self, source: Source, allowed: &[String], url: &str) -> Result<(), Refused> {
         let target = check(url, allowed)?;
         let mut running = self.running();
         if running.contains_key(url) {
@@ -142,9 +143,9 @@ struct Caller {
 
 impl Caller {
     /// Posts what happens until it is stopped, or this member leads no more.
-    async fn run<C: ControlPlane>(
+    async fn run(
         mut self,
-        source: Source<C>,
+        source: Source,
         mut items: futures::stream::BoxStream<'static, EventItem>,
         mut notices: broadcast::Receiver<Frame>,
         stop: CancellationToken,

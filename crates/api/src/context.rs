@@ -113,8 +113,8 @@ impl Default for Config {
 
 /// The API over a control plane. A clone is a handle to the same one.
 #[derive(Clone, Debug)]
-pub struct Api<C> {
-    pub(crate) control: C,
+pub struct Api {
+    pub(crate) control: Scoped,
     pub(crate) config: Arc<Config>,
     pub(crate) metrics: HttpMetrics,
     pub(crate) shutdown: CancellationToken,
@@ -123,7 +123,7 @@ pub struct Api<C> {
     pub(crate) told: Told,
     /// What readers of events are told beside the log: who else reads.
     pub(crate) notices: broadcast::Sender<Frame>,
-    pub(crate) proxy: Proxy<C>,
+    pub(crate) proxy: Proxy,
     pub(crate) bodies: Bodies,
     pub(crate) readers: Readers,
     /// Who waits for what others hold.
@@ -144,9 +144,9 @@ pub struct Api<C> {
     pub(crate) parts: Arc<Mutex<BTreeMap<PathId, Self>>>,
 }
 
-impl<C: ControlPlane> Api<Scoped<C>> {
+impl Api {
     /// The API of this control plane. `shutdown` ends the streams of events.
-    pub fn new(control: C, config: Config, metrics: HttpMetrics, shutdown: CancellationToken) -> Self {
+    pub fn new(control: impl ControlPlane, config: Config, metrics: HttpMetrics, shutdown: CancellationToken) -> Self {
         let control = Scoped::new(control);
         Self {
             bodies: Bodies::new(config.bodies_bytes_max, config.body_timeout),
@@ -172,7 +172,7 @@ impl<C: ControlPlane> Api<Scoped<C>> {
     }
 }
 
-impl<C: ControlPlane> Api<C> {
+impl Api {
     /// A snapshot with all that was acknowledged before.
     pub(crate) async fn state(&self) -> Result<Arc<State>, Error> {
         Ok(self.control.view(Freshness::Linearizable).await?)
@@ -213,7 +213,7 @@ impl<C: ControlPlane> Api<C> {
     }
 
     /// Where events come from.
-    pub(crate) fn source(&self) -> Source<C> {
+    pub(crate) fn source(&self) -> Source {
         Source {
             control: self.control.clone(),
             told: self.told.clone(),

@@ -12,14 +12,9 @@ use crate::request::Request;
 use crate::routes::Endpoint;
 use crate::ui;
 use axum::response::Response;
-use control::ControlPlane;
 
 /// Does what a route is for.
-pub(crate) async fn dispatch<C: ControlPlane>(
-    api: &Api<C>,
-    endpoint: Endpoint,
-    request: &Request,
-) -> Result<Response, Error> {
+pub(crate) async fn dispatch(api: &Api, endpoint: Endpoint, request: &Request) -> Result<Response, Error> {
     match endpoint {
         Endpoint::AppCreate => updates::create(api, request).await,
         Endpoint::AppDelete => updates::delete(api, request).await,

@@ -16,7 +16,7 @@ const NAME: &str = "admin";
 /// So often is looked whether this member leads, or somebody has a token.
 const LOOK: Duration = Duration::from_millis(200);
 
-impl<C: ControlPlane> Api<C> {
+impl Api {
     /// Makes it, once this member leads, unless there is a token by then or none is needed.
     pub async fn make_first_token(self) {
         let Some(file) = &self.config.first_token else { return };

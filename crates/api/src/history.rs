@@ -14,7 +14,7 @@ const SETTLED_MS: u64 = 30_000;
 /// Of so many is known that they are written down, 16 bytes each: more than all files have.
 const KNOWN_MAX: usize = 1_000_000;
 
-impl<C: ControlPlane> Api<C> {
+impl Api {
     /// Writes down how deployments end, until the API does.
     pub async fn keep_archive(self) {
         let Some(archive) = self.archive.clone() else { return };

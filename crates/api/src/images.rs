@@ -4,6 +4,7 @@
 //! what a tag stands for is looked up once, when a definition with a new one is accepted, and kept with it. The agents ask:
 //! they reach the registries, and have the credentials.
 
+use crate::scoped::Scoped;
 use cluster::{AppSpec, Command, GroupUpdate, PathId, State, registry_of};
 use control::{ControlPlane, Freshness};
 use futures::{StreamExt, stream};
@@ -53,7 +54,7 @@ type Resolution = Result<Option<String>, String>;
 
 impl Images {
     /// Looks up what is new in a command.
-    pub(crate) async fn look_up_in<C: ControlPlane>(&self, control: &C, command: &mut Command, unpinned: &Unpinned) {
+    pub(crate) async fn look_up_in(&self, control: &Scoped, command: &mut Command, unpinned: &Unpinned) {
         let mut specs = Vec::new();
         match command {
             Command::PutApps { apps, .. } => specs.extend(apps.iter_mut().map(|it| &mut it.0)),
@@ -68,9 +69,9 @@ impl Images {
 
     /// Looks up what the names of images stand for that these apps do not have yet; of all that may have changed, where
     /// it is to be `refreshed`. Failures go to `unpinned`.
-    pub(crate) async fn look_up<C: ControlPlane>(
+    pub(crate) async fn look_up(
         &self,
-        control: &C,
+        control: &Scoped,
         specs: &mut [&mut AppSpec],
         refreshed: bool,
         unpinned: &Unpinned,
@@ -121,7 +122,7 @@ impl Images {
         }
     }
 
-    async fn resolve<C: ControlPlane>(&self, control: &C, name: &str, spec: &AppSpec, deadline: Instant) -> Resolution {
+    async fn resolve(&self, control: &Scoped, name: &str, spec: &AppSpec, deadline: Instant) -> Resolution {
         let registry = registry_of(name);
         let is_silent = |at: &Instant| at.elapsed() < LEFT_ALONE_FOR;
         if lock(&self.silent).get(registry).is_some_and(is_silent) {

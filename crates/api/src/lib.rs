@@ -70,4 +70,3 @@ pub mod testing;
 mod tests;
 
 pub use context::{Api, Config, Grafana};
-pub use scoped::Scoped;

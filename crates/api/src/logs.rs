@@ -5,6 +5,7 @@
 //! says nothing holds nobody up; one whose stream breaks off is asked again, behind what was told of it, and nodes that
 //! come later are asked as well.
 
+use crate::scoped::Scoped;
 use cluster::NodeId;
 use control::ControlPlane;
 use futures::StreamExt;
@@ -56,8 +57,8 @@ pub(crate) struct Told {
 pub(crate) type Places = BTreeMap<LogSource, LogPlace>;
 
 /// The lines of all nodes, merged.
-pub(crate) struct Merged<C> {
-    control: C,
+pub(crate) struct Merged {
+    control: Scoped,
     query: LogQuery,
     nodes: BTreeMap<NodeId, Node>,
     places: Places,
@@ -102,9 +103,9 @@ impl Told {
     }
 }
 
-impl<C: ControlPlane> Merged<C> {
+impl Merged {
     /// Asks all nodes that can be asked.
-    pub(crate) fn new(control: C, query: LogQuery) -> Self {
+    pub(crate) fn new(control: Scoped, query: LogQuery) -> Self {
         let now = Instant::now();
         let last = (query.tail.is_some() && query.after.is_empty()).then(Vec::new);
         let mut res = Self {

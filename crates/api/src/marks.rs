@@ -25,7 +25,7 @@ const AGAIN_AFTER: Duration = Duration::from_secs(1);
 /// A mark has so many apps as tags at most.
 const APPS_MAX: usize = 20;
 
-impl<C: ControlPlane> Api<C> {
+impl Api {
     /// Marks deployments in Grafana, if there is one, until the API ends.
     pub async fn keep_marks(self) {
         let Some(grafana) = self.config.grafana.clone() else { return };

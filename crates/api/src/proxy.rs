@@ -1,6 +1,7 @@
 //! What a member that does not lead does with requests: it passes them on to the one that does.
 
 use crate::error::Error;
+use crate::scoped::Scoped;
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
@@ -49,15 +50,15 @@ const HOP_BY_HOP: [HeaderName; 6] = [
 
 /// Passes requests on.
 #[derive(Clone, Debug)]
-pub(crate) struct Proxy<C> {
-    client: Client<Way<C>, Body>,
+pub(crate) struct Proxy {
+    client: Client<Way, Body>,
 }
 
 /// The way to the other members, for the client: not the one that everybody has.
 #[derive(Clone, Debug)]
-struct Way<C>(C);
+struct Way(Scoped);
 
-impl<C: ControlPlane> Service<Uri> for Way<C> {
+impl Service<Uri> for Way {
     type Response = TokioIo<Box<dyn Channel>>;
     type Error = io::Error;
     type Future = BoxFuture<'static, io::Result<Self::Response>>;
@@ -92,8 +93,8 @@ pub(crate) struct Passed<'a> {
     pub(crate) upgrade: Option<OnUpgrade>,
 }
 
-impl<C: ControlPlane> Proxy<C> {
-    pub(crate) fn new(control: C) -> Self {
+impl Proxy {
+    pub(crate) fn new(control: Scoped) -> Self {
         let client = Client::builder(TokioExecutor::new())
             .pool_timer(hyper_util::rt::TokioTimer::new())
             .pool_idle_timeout(Duration::from_secs(30))
@@ -153,7 +154,7 @@ impl<C: ControlPlane> Proxy<C> {
     }
 }
 
-impl<C: ControlPlane> Proxy<C> {
+impl Proxy {
     /// Asks another member for something short, in the name of who sent these headers, and returns the answer's body; or
     /// why there is none.
     pub(crate) async fn ask(&self, member: &str, target: &str, asker: &HeaderMap) -> Result<Bytes, String> {

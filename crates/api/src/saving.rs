@@ -13,7 +13,7 @@ use std::time::Duration;
 /// It is looked so often whether one is due.
 const LOOK: Duration = Duration::from_secs(1);
 
-impl<C: ControlPlane> Api<C> {
+impl Api {
     /// All that is known, with everything that was acknowledged before, as a file; and its last entry.
     ///
     /// # Errors

@@ -14,14 +14,15 @@ use model::protocol::{
     StatsQuery,
 };
 use std::collections::BTreeSet;
+use std::fmt;
 use std::future::ready;
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// A control plane, or what there is of it in a scope. A clone is a handle to the same one.
-#[derive(Clone, Debug)]
-pub struct Scoped<C> {
-    all: C,
+#[derive(Clone)]
+pub(crate) struct Scoped {
+    all: Arc<dyn ControlPlane>,
     part: Option<Arc<Part>>,
 }
 
@@ -73,31 +74,23 @@ impl Part {
     }
 }
 
-impl<C> Scoped<C> {
+impl Scoped {
     /// All of it.
-    pub(crate) const fn new(all: C) -> Self {
-        Self { all, part: None }
+    pub(crate) fn new(all: impl ControlPlane) -> Self {
+        Self { all: Arc::new(all), part: None }
     }
-}
 
-impl<C: Clone> Scoped<C> {
     /// What there is of it in a scope.
     pub(crate) fn within(&self, scope: PathId) -> Self {
-        Self { all: self.all.clone(), part: Some(Arc::new(Part { scope, last: Mutex::default() })) }
+        Self { all: Arc::clone(&self.all), part: Some(Arc::new(Part { scope, last: Mutex::default() })) }
     }
-}
 
-impl<C: ControlPlane> ControlPlane for Scoped<C> {
-    fn submit(
-        &self,
-        principal: Principal,
-        command: Command,
-    ) -> impl Future<Output = Result<Applied, SubmitError>> + Send {
+    pub(crate) async fn submit(&self, principal: Principal, command: Command) -> Result<Applied, SubmitError> {
         // Whether who asks may do it is judged where it is applied.
-        self.all.submit(principal, command)
+        self.all.submit(principal, command).await
     }
 
-    async fn view(&self, freshness: Freshness) -> Result<Arc<State>, SubmitError> {
+    pub(crate) async fn view(&self, freshness: Freshness) -> Result<Arc<State>, SubmitError> {
         let state = self.all.view(freshness).await?;
         Ok(match &self.part {
             None => state,
@@ -105,7 +98,7 @@ impl<C: ControlPlane> ControlPlane for Scoped<C> {
         })
     }
 
-    fn events(&self, after: Option<u64>) -> BoxStream<'static, EventItem> {
+    pub(crate) fn events(&self, after: Option<u64>) -> BoxStream<'static, EventItem> {
         let events = self.all.events(after);
         match self.part.clone() {
             None => events,
@@ -113,18 +106,18 @@ impl<C: ControlPlane> ControlPlane for Scoped<C> {
         }
     }
 
-    fn answering(&self) -> Vec<NodeId> {
+    pub(crate) fn answering(&self) -> Vec<NodeId> {
         self.all.answering()
     }
 
-    fn logs(&self, node: &NodeId, mut query: LogQuery) -> BoxStream<'static, LogAnswer> {
+    pub(crate) fn logs(&self, node: &NodeId, mut query: LogQuery) -> BoxStream<'static, LogAnswer> {
         let Some(part) = self.part.clone() else { return self.all.logs(node, query) };
         // Of more than the part there is the part.
         query.group = query.group.map(|it| if it.covers(part.scope.as_str()) { part.scope.clone() } else { it });
         self.all.logs(node, query).map(move |it| part.lines(it)).boxed()
     }
 
-    fn stats(&self, node: &NodeId, query: StatsQuery) -> BoxStream<'static, StatsAnswer> {
+    pub(crate) fn stats(&self, node: &NodeId, query: StatsQuery) -> BoxStream<'static, StatsAnswer> {
         let answers = self.all.stats(node, query);
         let Some(part) = self.part.clone() else { return answers };
         let seen = move |answer| match answer {
@@ -137,17 +130,17 @@ impl<C: ControlPlane> ControlPlane for Scoped<C> {
         answers.map(seen).boxed()
     }
 
-    fn image(&self, node: &NodeId, name: &str, spec: &AppSpec) -> BoxStream<'static, ImageAnswer> {
+    pub(crate) fn image(&self, node: &NodeId, name: &str, spec: &AppSpec) -> BoxStream<'static, ImageAnswer> {
         self.all.image(node, name, spec)
     }
 
-    fn remembered(&self, node: &NodeId) -> BoxStream<'static, OrphanAnswer> {
+    pub(crate) fn remembered(&self, node: &NodeId) -> BoxStream<'static, OrphanAnswer> {
         // For those only who may see everything.
         let is_all = self.part.is_none();
         self.all.remembered(node).filter(move |_| ready(is_all)).boxed()
     }
 
-    fn data(&self, node: &NodeId, query: DataQuery) -> BoxStream<'static, DataAnswer> {
+    pub(crate) fn data(&self, node: &NodeId, query: DataQuery) -> BoxStream<'static, DataAnswer> {
         let Some(part) = self.part.clone() else { return self.all.data(node, query) };
         // Whose data they are the state says, which is a part too; here it is what they are called.
         let name = match &query {
@@ -166,44 +159,50 @@ impl<C: ControlPlane> ControlPlane for Scoped<C> {
         self.all.data(node, query).filter(move |it| ready(is_seen(it))).boxed()
     }
 
-    fn seal(&self, path: &PathId, value: &Clear) -> Result<Sealed, String> {
+    pub(crate) fn seal(&self, path: &PathId, value: &Clear) -> Result<Sealed, String> {
         self.all.seal(path, value)
     }
 
-    fn exec(&self, node: &NodeId, query: ExecQuery) -> impl Future<Output = Result<Conversation, String>> + Send {
+    pub(crate) async fn exec(&self, node: &NodeId, query: ExecQuery) -> Result<Conversation, String> {
         // Which instances there are is known from the state, and that one may be entered by the log.
-        self.all.exec(node, query)
+        self.all.exec(node, query).await
     }
 
-    fn held(&self) -> Option<Held> {
+    pub(crate) fn held(&self) -> Option<Held> {
         self.all.held()
     }
 
-    fn leadership(&self) -> Leadership {
+    pub(crate) fn leadership(&self) -> Leadership {
         self.all.leadership()
     }
 
-    fn reach(&self, member: &str) -> impl Future<Output = io::Result<Box<dyn Channel>>> + Send {
-        self.all.reach(member)
+    pub(crate) async fn reach(&self, member: &str) -> io::Result<Box<dyn Channel>> {
+        self.all.reach(member).await
     }
 
-    fn others(&self) -> Vec<String> {
+    pub(crate) fn others(&self) -> Vec<String> {
         self.all.others()
     }
 
-    fn member(&self) -> impl Future<Output = MemberState> + Send {
-        self.all.member()
+    pub(crate) async fn member(&self) -> MemberState {
+        self.all.member().await
     }
 
-    fn abdicate(&self) -> impl Future<Output = Result<(), SubmitError>> + Send {
-        self.all.abdicate()
+    pub(crate) async fn abdicate(&self) -> Result<(), SubmitError> {
+        self.all.abdicate().await
     }
 
-    fn now(&self) -> Timestamp {
+    pub(crate) fn now(&self) -> Timestamp {
         self.all.now()
     }
 
-    fn moment(&self) -> Moment {
+    pub(crate) fn moment(&self) -> Moment {
         self.all.moment()
+    }
+}
+
+impl fmt::Debug for Scoped {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Scoped").field("part", &self.part).finish_non_exhaustive()
     }
 }

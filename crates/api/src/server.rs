@@ -7,7 +7,6 @@ use crate::connection::watch::{Answer, Watch, Watched};
 use crate::connection::{Peer, Speaks};
 use crate::context::Api;
 use crate::metrics::HttpMetrics;
-use crate::scoped::Scoped;
 use axum::Router;
 use axum::body::Body;
 use axum::response::Response;
@@ -46,7 +45,7 @@ pub trait Service: Send + Sync + 'static {
     fn answer(&self, request: Request<Body>) -> impl Future<Output = Response> + Send;
 }
 
-impl<C: ControlPlane> Service for Api<Scoped<C>> {
+impl Service for Api {
     fn answer(&self, request: Request<Body>) -> impl Future<Output = Response> + Send {
         self.handle(request)
     }

@@ -19,7 +19,6 @@ use crate::problem;
 use crate::proxy::{FORWARDED_FOR, FORWARDED_PROTO, Passed, redirection};
 use crate::request::{Query, Request, check_type, segments};
 use crate::routes::{self, Endpoint, Params};
-use crate::scoped::Scoped;
 use crate::user;
 use crate::user::Known;
 use axum::Router;
@@ -56,7 +55,7 @@ const PATH_BYTES_MAX: usize = 256;
 /// A body with many apps may be so many times as long as others.
 const GROUP_FACTOR: usize = 4;
 
-impl<C: ControlPlane> Api<Scoped<C>> {
+impl Api {
     /// The routes as others' services are; [`crate::server::serve`] needs it not.
     pub fn router(self) -> Router {
         let api = Arc::new(self);
@@ -222,7 +221,7 @@ fn append_warnings(response: &mut Response, warnings: &[Warning]) {
     }
 }
 
-impl<C: ControlPlane> Api<C> {
+impl Api {
     /// Does what is asked for; what is long on a thread of its own, so that the others are answered meanwhile.
     /// `drawn` is the body's part of the budget.
     async fn dispatch<D: Send + Sync + 'static>(

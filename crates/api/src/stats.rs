@@ -3,6 +3,7 @@
 //! Each node's agent has the last hour of its own instances; who is asked, what all of them used together, and what is
 //! missing of it is said here.
 
+use crate::scoped::Scoped;
 use cluster::NodeId;
 use control::ControlPlane;
 use futures::{StreamExt, stream};
@@ -26,7 +27,7 @@ pub(crate) struct Gathered {
 }
 
 /// Asks these nodes.
-pub(crate) async fn gather<C: ControlPlane>(control: &C, nodes: Vec<NodeId>, query: &StatsQuery) -> Gathered {
+pub(crate) async fn gather(control: &Scoped, nodes: Vec<NodeId>, query: &StatsQuery) -> Gathered {
     let ask = |node: NodeId| async move {
         let mut answers = control.stats(&node, query.clone());
         let (mut used, mut failed) = (Vec::new(), None);

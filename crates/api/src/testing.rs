@@ -1,5 +1,6 @@
 //! A control plane in memory: one log, one state, no network and no disk. For tests.
 
+use async_trait::async_trait;
 use cluster::{
     Agenda, AppSpec, Applied, CheckResult, Clear, ClusterId, Command, Condition, DataSnapshot, Entry, Goal, Health,
     Instance, Moment, NodeDescription, NodeId, PathId, PortRange, Principal, Rejected, Resources, Sealed, Settings,
@@ -341,6 +342,7 @@ fn next(instance: &Instance) -> Option<Seen> {
     }
 }
 
+#[async_trait]
 impl ControlPlane for Fake {
     async fn submit(&self, principal: Principal, command: Command) -> Result<Applied, SubmitError> {
         {

@@ -2,6 +2,7 @@
 
 pub mod snapshot;
 
+use async_trait::async_trait;
 use cluster::Sum;
 use cluster::{
     AppSpec, Applied, Clear, Command, Event, Moment, NodeId, PathId, Principal, Rejected, Sealed, State, Timestamp,
@@ -14,7 +15,6 @@ use model::protocol::{
 };
 use sha2::{Digest, Sha256};
 use std::fmt;
-use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -23,16 +23,13 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 /// The control plane, as seen from its HTTP API. A clone is a handle to the same one.
-pub trait ControlPlane: Clone + Send + Sync + 'static {
+#[async_trait]
+pub trait ControlPlane: Send + Sync + 'static {
     /// Proposes a change and returns what it did, once it is committed and applied.
-    fn submit(
-        &self,
-        principal: Principal,
-        command: Command,
-    ) -> impl Future<Output = Result<Applied, SubmitError>> + Send;
+    async fn submit(&self, principal: Principal, command: Command) -> Result<Applied, SubmitError>;
 
     /// Returns a snapshot of the cluster.
-    fn view(&self, freshness: Freshness) -> impl Future<Output = Result<Arc<State>, SubmitError>> + Send;
+    async fn view(&self, freshness: Freshness) -> Result<Arc<State>, SubmitError>;
 
     /// What happens, in the order of the log, from the entry behind `after` on; from now on where it is absent.
     ///
@@ -69,7 +66,7 @@ pub trait ControlPlane: Clone + Send + Sync + 'static {
     ///
     /// # Errors
     /// The agent cannot be asked; why, for people.
-    fn exec(&self, node: &NodeId, query: ExecQuery) -> impl Future<Output = Result<Conversation, String>> + Send;
+    async fn exec(&self, node: &NodeId, query: ExecQuery) -> Result<Conversation, String>;
 
     /// The silent nodes that are not given up, because they are so many; only the leader knows.
     fn held(&self) -> Option<Held>;
@@ -79,18 +76,18 @@ pub trait ControlPlane: Clone + Send + Sync + 'static {
 
     /// Opens a connection to the API of another member, by which that one knows this one; `member` is where clients find it,
     /// `host:port`.
-    fn reach(&self, member: &str) -> impl Future<Output = io::Result<Box<dyn Channel>>> + Send;
+    async fn reach(&self, member: &str) -> io::Result<Box<dyn Channel>>;
     /// Where the APIs of the other members are, `host:port`.
     fn others(&self) -> Vec<String>;
 
     /// How this member is, as far as it sees that itself.
-    fn member(&self) -> impl Future<Output = MemberState> + Send;
+    async fn member(&self) -> MemberState;
 
     /// Hands leadership over to the member that is best prepared, and waits until this one leads no more.
     ///
     /// # Errors
     /// This member does not lead, there is nobody to hand over to, or nobody took over in time: it goes on leading.
-    fn abdicate(&self) -> impl Future<Output = Result<(), SubmitError>> + Send;
+    async fn abdicate(&self) -> Result<(), SubmitError>;
 
     /// This member's wall clock: for what is shown.
     fn now(&self) -> Timestamp;

@@ -10,6 +10,7 @@ use crate::member::{Refused, Status};
 use crate::replica::{self, Handle, Next};
 use crate::sessions;
 use crate::state_machine::payload;
+use async_trait::async_trait;
 use cluster::{
     AppSpec, Applied, Clear, ClusterId, Command, Event, Member, Moment, NodeId, Outcome, PathId, Principal, Rejected,
     Sealed, Settings, State, Timestamp,
@@ -398,6 +399,7 @@ impl Control {
     }
 }
 
+#[async_trait]
 impl ControlPlane for Control {
     async fn submit(&self, principal: Principal, command: Command) -> Result<Applied, SubmitError> {
         if command.level() > self.local().level() {

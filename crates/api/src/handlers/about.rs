@@ -7,7 +7,6 @@ use crate::request::Request;
 use crate::ui;
 use axum::body::Body;
 use axum::response::Response;
-use control::ControlPlane;
 use http::{HeaderValue, StatusCode, header};
 use wire::codes::Code;
 
@@ -47,7 +46,7 @@ pub(crate) fn group_schema() -> Response {
 }
 
 /// `GET /`: the web UI for browsers, the way there for others.
-pub(crate) fn root<C: ControlPlane>(api: &Api<C>, request: &Request) -> Response {
+pub(crate) fn root(api: &Api, request: &Request) -> Response {
     if request.named(&["text/html", "application/xhtml+xml"]).is_some() {
         return ui::page(api.config.ui, &request.headers);
     }

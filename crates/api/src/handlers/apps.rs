@@ -14,7 +14,7 @@ use wire::to_wire::{Piece, separated};
 use wire::v2;
 
 /// `GET /v2/apps?cmd=&id=&label=&embed=`
-pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
     let filter = Filter::read(&request.query)?;
     let state = api.state().await?;
     let apps = live_apps(&state).filter(|it| filter.takes(it));
@@ -23,7 +23,7 @@ pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Re
 }
 
 /// `GET /v2/apps/{id}`
-pub(crate) async fn get<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let asked = embed(&request.query);
     let embed = Embed { tasks: true, last_task_failure: true, ..asked };
@@ -33,19 +33,14 @@ pub(crate) async fn get<C: ControlPlane>(api: &Api<C>, request: &Request) -> Res
 }
 
 /// `GET /v2/apps/{group}/*`
-pub(crate) async fn list_below<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn list_below(api: &Api, request: &Request) -> Result<Response, Error> {
     let state = api.state().await?;
     let pieces = list_of("{\"*\":[", apps_below(&state, &request.params.path), "]}");
     answer(api, request, pieces, state).await
 }
 
 /// Answers with a list of apps; counts and deployments are always there.
-async fn answer<C: ControlPlane>(
-    api: &Api<C>,
-    request: &Request,
-    pieces: Vec<Piece>,
-    state: Arc<State>,
-) -> Result<Response, Error> {
+async fn answer(api: &Api, request: &Request, pieces: Vec<Piece>, state: Arc<State>) -> Result<Response, Error> {
     let embed = Embed { counts: true, deployments: true, ..embed(&request.query) };
     Ok(api.definitions.answer(pieces, state, embed, api.control.moment()).await)
 }

@@ -17,7 +17,7 @@ use wire::{time, v3};
 const TAIL_MAX: usize = 1_000;
 
 /// `GET /v3/audit?user=&denied=&since=&tail=&own=`
-pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
     let given = &request.query;
     let (user, denied, is_own) =
         (given.first("user").map(str::to_owned), given.flag("denied", false)?, given.flag("own", false)?);
@@ -74,11 +74,7 @@ pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Re
 }
 
 /// What this member has written down.
-async fn own<C: ControlPlane>(
-    api: &Api<C>,
-    tail: usize,
-    is_wanted: impl Fn(&v3::AuditEntry) -> bool + Send + 'static,
-) -> v3::Audit {
+async fn own(api: &Api, tail: usize, is_wanted: impl Fn(&v3::AuditEntry) -> bool + Send + 'static) -> v3::Audit {
     let Some(audit) = api.audit.clone() else { return v3::Audit::default() };
     let member = api.control.leadership().this_http;
     let read = tokio::task::spawn_blocking(move || audit.last(tail, is_wanted)).await;

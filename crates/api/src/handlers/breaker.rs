@@ -10,7 +10,7 @@ use control::{ControlPlane, SubmitError};
 use wire::v3;
 
 /// `POST /v3/breaker/force?node=`: silent nodes are lost indeed, those that are named or all; the guard stays for others.
-pub(crate) async fn force<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn force(api: &Api, request: &Request) -> Result<Response, Error> {
     let silent = api.control.held().map(|it| it.silent).unwrap_or_default();
     let named: Vec<NodeId> = request.query.all("node").map(NodeId::new).collect();
     if let Some(other) = named.iter().find(|it| !silent.contains(it)) {

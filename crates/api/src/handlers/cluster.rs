@@ -34,7 +34,7 @@ pub(crate) fn ping(request: &Request) -> Response {
 
 /// `GET /ready`: whether this member can answer. One that is cut off from most others has no leader after a second or two,
 /// and answers `/ping` all the same.
-pub(crate) fn ready<C: ControlPlane>(api: &Api<C>) -> Result<Response, Error> {
+pub(crate) fn ready(api: &Api) -> Result<Response, Error> {
     match api.control.leadership().leader_http {
         Some(leader) => ok(&v2::LeaderInfo { leader }),
         None => Err(SubmitError::Unavailable { why: "it knows no leader".to_owned() }.into()),
@@ -43,7 +43,7 @@ pub(crate) fn ready<C: ControlPlane>(api: &Api<C>) -> Result<Response, Error> {
 
 /// `GET /metrics`: the registry's, and gauges of this member's state. In Marathon's JSON, but for clients that ask for
 /// text, as Prometheus does.
-pub(crate) async fn metrics<C: ControlPlane>(api: &Api<C>, request: &Request) -> Response {
+pub(crate) async fn metrics(api: &Api, request: &Request) -> Response {
     let wants_text = request.named(&["text/plain", "text/*", "application/openmetrics-text"]);
     let families = gathered(api).await;
     if wants_text > request.named(&["application/json"]) {
@@ -54,11 +54,11 @@ pub(crate) async fn metrics<C: ControlPlane>(api: &Api<C>, request: &Request) ->
 }
 
 /// `GET /metrics/prometheus`: the same, always as text.
-pub(crate) async fn metrics_as_text<C: ControlPlane>(api: &Api<C>) -> Response {
+pub(crate) async fn metrics_as_text(api: &Api) -> Response {
     text(&gathered(api).await)
 }
 
-async fn gathered<C: ControlPlane>(api: &Api<C>) -> Vec<MetricFamily> {
+async fn gathered(api: &Api) -> Vec<MetricFamily> {
     let mut families = api.metrics.gather();
     if let Ok(state) = api.control.view(Freshness::Local).await {
         families.extend(metrics::of_state(&state, api.control.held().as_ref(), api.control.moment()));
@@ -77,7 +77,7 @@ fn typed(kind: &'static str, text: String) -> Response {
 }
 
 /// `GET /v2/info`
-pub(crate) async fn info<C: ControlPlane>(api: &Api<C>) -> Response {
+pub(crate) async fn info(api: &Api) -> Response {
     let leadership = api.control.leadership();
     let state = api.control.view(Freshness::Local).await.ok();
     let cluster = state.as_ref().map(|it| it.cluster().to_string());
@@ -114,7 +114,7 @@ pub(crate) async fn info<C: ControlPlane>(api: &Api<C>) -> Response {
 }
 
 /// `GET /v2/leader`
-pub(crate) fn leader<C: ControlPlane>(api: &Api<C>) -> Result<Response, Error> {
+pub(crate) fn leader(api: &Api) -> Result<Response, Error> {
     match api.control.leadership().leader_http {
         Some(leader) => ok(&v2::LeaderInfo { leader }),
         None => Err(Error::NotFound(Missing::Other, "There is no leader".to_owned())),
@@ -123,7 +123,7 @@ pub(crate) fn leader<C: ControlPlane>(api: &Api<C>) -> Result<Response, Error> {
 
 /// `DELETE /v2/leader?backup=&restore=`: another member leads from now on. There is nothing to back up into or to
 /// restore from; the parameters are checked as Marathon does, and have no effect.
-pub(crate) async fn abdicate<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn abdicate(api: &Api, request: &Request) -> Result<Response, Error> {
     for name in ["backup", "restore"] {
         if let Some(uri) = request.query.first(name).filter(|it| !is_uri(it)) {
             let uri = uri.escape_debug();
@@ -150,7 +150,7 @@ pub(crate) fn plugins() -> Response {
 }
 
 /// `GET /v3/nodes`
-pub(crate) async fn nodes<C: ControlPlane>(api: &Api<C>) -> Result<Response, Error> {
+pub(crate) async fn nodes(api: &Api) -> Result<Response, Error> {
     let state = api.state().await?;
     let held = api.control.held();
     let nodes = state.nodes().map(|it| to_wire::node(&state, held.as_ref(), it, false)).collect();
@@ -158,7 +158,7 @@ pub(crate) async fn nodes<C: ControlPlane>(api: &Api<C>) -> Result<Response, Err
 }
 
 /// `GET /v3/nodes/{node}`
-pub(crate) async fn node<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn node(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.node()?;
     let state = api.state().await?;
     let node = state.node(&id).ok_or_else(|| Rejected::NoNode { node: id.clone() })?;
@@ -166,14 +166,14 @@ pub(crate) async fn node<C: ControlPlane>(api: &Api<C>, request: &Request) -> Re
 }
 
 /// `DELETE /v3/nodes/{node}`: forgets a lost node and all that was on it.
-pub(crate) async fn delete_node<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn delete_node(api: &Api, request: &Request) -> Result<Response, Error> {
     let node = request.node()?;
     api.submit(request, Command::RemoveNode { node }).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
 /// `GET /v3/apps/{id}/versions`: pods have such as well.
-pub(crate) async fn versions<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn versions(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let state = api.state().await?;
     let app = state.live_app(&id).ok_or_else(|| Error::no_app(&id))?;
@@ -183,7 +183,7 @@ pub(crate) async fn versions<C: ControlPlane>(api: &Api<C>, request: &Request) -
 }
 
 /// `GET /v3/snapshot`: all that is known, as a file.
-pub(crate) async fn snapshot<C: ControlPlane>(api: &Api<C>) -> Result<Response, Error> {
+pub(crate) async fn snapshot(api: &Api) -> Result<Response, Error> {
     let (_, bytes) = api.snapshot().await?;
     let mut response = Response::new(Body::from(bytes));
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));

@@ -12,7 +12,7 @@ use http::StatusCode;
 use wire::{from_wire, to_wire};
 
 /// `PUT /v3/nodes/{node}/cordon`
-pub(crate) async fn close<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn close(api: &Api, request: &Request) -> Result<Response, Error> {
     let terms = from_wire::cordon(&request.object()?)?;
     let id = request.node()?;
     api.submit(request, Command::Cordon { node: id.clone(), terms: Some(terms) }).await?;
@@ -22,7 +22,7 @@ pub(crate) async fn close<C: ControlPlane>(api: &Api<C>, request: &Request) -> R
 }
 
 /// `DELETE /v3/nodes/{node}/cordon`
-pub(crate) async fn open<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn open(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.node()?;
     let state = api.state().await?;
     let node = state.node(&id).ok_or_else(|| Rejected::NoNode { node: id.clone() })?;
@@ -33,7 +33,7 @@ pub(crate) async fn open<C: ControlPlane>(api: &Api<C>, request: &Request) -> Re
 }
 
 /// `GET /v3/nodes/{node}/drain`: played on a copy of the cluster, which may take a while.
-pub(crate) async fn drain<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn drain(api: &Api, request: &Request) -> Result<Response, Error> {
     let state = api.state().await?;
     let node = request.node()?;
     let found = evacuate(&state, &node, api.control.moment())?;

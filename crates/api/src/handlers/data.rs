@@ -26,7 +26,7 @@ const ASKED_AT_ONCE: usize = 16;
 const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
 
 /// `GET /v3/data?name=`
-pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
     let name = request.query.first("name").map(str::parse::<SnapshotName>).transpose();
     let name = name.map_err(|err| Error::Argument(format!("parameter 'name' {err}")))?;
     let mut all: BTreeMap<_, (DataSnapshot, DataState, Vec<String>)> = BTreeMap::new();
@@ -68,7 +68,7 @@ const fn precedence(state: &DataState) -> u8 {
 }
 
 /// `POST /v3/data`
-pub(crate) async fn take<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn take(api: &Api, request: &Request) -> Result<Response, Error> {
     let wish = from_wire::data(&request.object()?)?;
     let state = api.state().await?;
     let app = state.live_app(&wish.app).ok_or_else(|| Error::no_app(&wish.app))?;
@@ -108,7 +108,7 @@ pub(crate) async fn take<C: ControlPlane>(api: &Api<C>, request: &Request) -> Re
 }
 
 /// `DELETE /v3/data/{id}?taken=`: from every store that has it.
-pub(crate) async fn remove<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Error> {
     let taken = request.query.first("taken").and_then(|it| it.parse().ok());
     let taken = taken.ok_or_else(|| {
         Error::Argument("parameter 'taken' must say when it was, such as 2026-12-24T13:05:00.000Z".to_owned())
@@ -173,8 +173,8 @@ fn find_instance(state: &State, app: &App, text: &str) -> Result<InstanceId, Err
 }
 
 /// Asks all agents that there are.
-pub(super) async fn everywhere<C: ControlPlane>(
-    api: &Api<C>,
+pub(super) async fn everywhere(
+    api: &Api,
     query: &DataQuery,
 ) -> Vec<(NodeId, Result<Vec<(DataSnapshot, DataState)>, String>)> {
     let asked = stream::iter(api.control.answering()).map(async |node| {
@@ -184,11 +184,7 @@ pub(super) async fn everywhere<C: ControlPlane>(
     asked.buffered(ASKED_AT_ONCE).collect().await
 }
 
-async fn ask<C: ControlPlane>(
-    api: &Api<C>,
-    node: &NodeId,
-    query: DataQuery,
-) -> Result<Vec<(DataSnapshot, DataState)>, String> {
+async fn ask(api: &Api, node: &NodeId, query: DataQuery) -> Result<Vec<(DataSnapshot, DataState)>, String> {
     let mut answers = api.control.data(node, query);
     let all = async {
         let mut all = Vec::new();

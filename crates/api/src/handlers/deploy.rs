@@ -25,7 +25,7 @@ const KEY_MAX: usize = 255;
 const ATTEMPTS: usize = 5;
 
 /// `POST /v3/deploy?strict=`
-pub(crate) async fn deploy<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn deploy(api: &Api, request: &Request) -> Result<Response, Error> {
     let body = request.object()?;
     let wanted = Wanted::read(&body)?;
     let asked = &wanted.asked[..];
@@ -101,7 +101,7 @@ impl Wanted {
 
 impl Wanted {
     /// Looks up what images are new, or all: it is part of what is planned, and done.
-    pub(super) async fn look_up<C: ControlPlane>(&self, api: &Api<C>, request: &Request, order: &mut Order) {
+    pub(super) async fn look_up(&self, api: &Api, request: &Request, order: &mut Order) {
         let mut specs: Vec<_> = order.apps.iter_mut().map(|it| &mut it.0).collect();
         api.images.look_up(&api.control, &mut specs, self.refresh, &request.unpinned).await;
     }
@@ -131,12 +131,7 @@ impl<'a> Deployed<'a> {
 }
 
 /// Answers with the deployment of an order.
-pub(super) fn answer<C: ControlPlane>(
-    api: &Api<C>,
-    request: &Request,
-    state: &State,
-    deployed: &Deployed<'_>,
-) -> Result<Response, Error> {
+pub(super) fn answer(api: &Api, request: &Request, state: &State, deployed: &Deployed<'_>) -> Result<Response, Error> {
     let id = deployed.deployment;
     let Some(deployment) = state.deployment(id) else {
         let message = format!("deployment {id}, which carried this request out, is not remembered any more");

@@ -34,7 +34,7 @@ const EVIDENCE_WITHIN: Duration = Duration::from_secs(5);
 const SIGN_EVERY: Duration = Duration::from_secs(10);
 
 /// `GET /v2/deployments`
-pub(crate) async fn list<C: ControlPlane>(api: &Api<C>) -> Result<Response, Error> {
+pub(crate) async fn list(api: &Api) -> Result<Response, Error> {
     let state = api.state().await?;
     let active = state.deployments().filter(|it| it.is_active()).map(|it| to_wire::deployment(&state, it));
     ok(&active.collect::<Vec<_>>())
@@ -42,7 +42,7 @@ pub(crate) async fn list<C: ControlPlane>(api: &Api<C>) -> Result<Response, Erro
 
 /// `DELETE /v2/deployments/{deployment}?force=`: without force a new deployment reverts its changes; with force it
 /// ends where it stands.
-pub(crate) async fn cancel<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn cancel(api: &Api, request: &Request) -> Result<Response, Error> {
     let deployment = id(request)?;
     if request.query.flag("force", false)? {
         api.submit(request, Command::Cancel { deployment }).await?;
@@ -56,7 +56,7 @@ pub(crate) async fn cancel<C: ControlPlane>(api: &Api<C>, request: &Request) -> 
 
 /// `GET /v3/deployments?before=&limit=&app=`: all that the state remembers; or some that are older, also from this member's
 /// disk.
-pub(crate) async fn history<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn history(api: &Api, request: &Request) -> Result<Response, Error> {
     let app = request.query.first("app").filter(|it| !it.is_empty()).map(str::to_owned);
     let is_of = move |it: &v3::Deployment| app.as_ref().is_none_or(|app| it.changes.iter().any(|it| it.app == *app));
     let before = request.query.first("before").map(super::parse_version).transpose()?;
@@ -87,7 +87,7 @@ pub(crate) async fn history<C: ControlPlane>(api: &Api<C>, request: &Request) ->
 }
 
 /// `GET /v3/deployments/{deployment}?wait=`
-pub(crate) async fn get<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = id(request)?;
     let Some(text) = request.query.first("wait") else {
         let state = api.state().await?;
@@ -111,35 +111,35 @@ pub(crate) async fn get<C: ControlPlane>(api: &Api<C>, request: &Request) -> Res
 }
 
 /// A deployment that the state does not remember.
-async fn of_old<C: ControlPlane>(api: &Api<C>, id: DeploymentId) -> Option<v3::Deployment> {
+async fn of_old(api: &Api, id: DeploymentId) -> Option<v3::Deployment> {
     let archive = api.archive.clone()?;
     let _permit = api.long_work.acquire().await;
     tokio::task::spawn_blocking(move || archive.find(id)).await.ok()?
 }
 
 /// `POST /v3/deployments/{deployment}/pause`
-pub(crate) async fn pause<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn pause(api: &Api, request: &Request) -> Result<Response, Error> {
     change(api, request, |deployment| Command::Pause { deployment }).await
 }
 
 /// `POST /v3/deployments/{deployment}/continue`
-pub(crate) async fn go_on<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn go_on(api: &Api, request: &Request) -> Result<Response, Error> {
     change(api, request, |deployment| Command::Continue { deployment }).await
 }
 
 /// `POST /v3/deployments/{deployment}/cancel`
-pub(crate) async fn end<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn end(api: &Api, request: &Request) -> Result<Response, Error> {
     change(api, request, |deployment| Command::Cancel { deployment }).await
 }
 
 /// `POST /v3/deployments/{deployment}/rollback`: answers with the deployment that takes this one back.
-pub(crate) async fn roll_back<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn roll_back(api: &Api, request: &Request) -> Result<Response, Error> {
     change(api, request, |deployment| Command::RollBack { deployment }).await
 }
 
 /// Does something with a deployment that is under way, and answers with what it is then, or with the one that does it.
-async fn change<C: ControlPlane>(
-    api: &Api<C>,
+async fn change(
+    api: &Api,
     request: &Request,
     command: impl FnOnce(DeploymentId) -> Command,
 ) -> Result<Response, Error> {
@@ -172,12 +172,12 @@ pub(super) fn find(state: &State, id: DeploymentId) -> Result<&Arc<Deployment>, 
     state.deployment(id).ok_or_else(|| unknown(&id.to_string()))
 }
 
-pub(super) fn report<C: ControlPlane>(api: &Api<C>, state: &State, id: DeploymentId) -> Result<v3::Deployment, Error> {
+pub(super) fn report(api: &Api, state: &State, id: DeploymentId) -> Result<v3::Deployment, Error> {
     Ok(to_wire::deployment_report(state, find(state, id)?, api.control.moment()))
 }
 
 /// Whether this member knows a deployment, or does in a moment.
-pub(super) async fn is_heard_of<C: ControlPlane>(api: &Api<C>, id: DeploymentId) -> Result<bool, Error> {
+pub(super) async fn is_heard_of(api: &Api, id: DeploymentId) -> Result<bool, Error> {
     let until = Instant::now() + HEARD_WITHIN;
     while api.recent().await?.deployment(id).is_none() {
         if Instant::now() >= until {
@@ -192,7 +192,7 @@ pub(super) async fn is_heard_of<C: ControlPlane>(api: &Api<C>, id: DeploymentId)
 ///
 /// This member looks at what it has itself: an end is an end, whoever leads, so that a change of the leader disturbs
 /// nobody who waits.
-pub(super) async fn told<C: ControlPlane>(api: &Api<C>, id: DeploymentId, until: Instant) -> Option<Arc<State>> {
+pub(super) async fn told(api: &Api, id: DeploymentId, until: Instant) -> Option<Arc<State>> {
     let mut ended_at = None;
     loop {
         // A member that cannot say what it has has stopped.
@@ -226,7 +226,7 @@ fn lacks_evidence(state: &State, deployment: &Deployment) -> bool {
 }
 
 /// An answer that begins at once and ends with the deployment, when that has ended or the time is over.
-fn waiting<C: ControlPlane>(api: Api<C>, id: DeploymentId, until: Instant) -> Response {
+fn waiting(api: Api, id: DeploymentId, until: Instant) -> Response {
     let body = stream::unfold(Some(api), move |api| async move {
         let api = api?;
         let now = Instant::now();

@@ -15,19 +15,19 @@ use wire::from_wire::{self, ChangeSize, EnvironmentWish, Problems};
 use wire::{to_wire, v3};
 
 /// `GET /v3/environments`
-pub(crate) async fn list<C: ControlPlane>(api: &Api<C>) -> Result<Response, Error> {
+pub(crate) async fn list(api: &Api) -> Result<Response, Error> {
     let (state, now) = (api.state().await?, (api.control.now(), api.control.moment()));
     let environments = state.environments().map(|it| to_wire::environment(&state, it, now)).collect();
     ok(&v3::EnvironmentList { environments })
 }
 
 /// `GET /v3/environments/{id}`
-pub(crate) async fn get<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
     print(api, path_of(request)?).await
 }
 
 /// `PUT /v3/environments/{id}`
-pub(crate) async fn put<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error> {
     let (path, wish) = (path_of(request)?, from_wire::environment(&request.object()?)?);
     let apps = copy(&*api.state().await?, &path, &wish)?;
     let EnvironmentWish { terms, force, .. } = wish;
@@ -38,7 +38,7 @@ pub(crate) async fn put<C: ControlPlane>(api: &Api<C>, request: &Request) -> Res
 }
 
 /// `DELETE /v3/environments/{id}`
-pub(crate) async fn remove<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Error> {
     let path = path_of(request)?;
     let applied = api.submit(request, Command::EndEnvironment { path: path.clone() }).await?;
     if applied.deployment.is_none() {
@@ -80,19 +80,14 @@ fn copy(state: &State, path: &PathId, wish: &EnvironmentWish) -> Result<Vec<AppS
 }
 
 /// Answers with the deployment, or with the environment where nothing is deployed.
-async fn follow<C: ControlPlane>(
-    api: &Api<C>,
-    request: &Request,
-    path: PathId,
-    applied: &Applied,
-) -> Result<Response, Error> {
+async fn follow(api: &Api, request: &Request, path: PathId, applied: &Applied) -> Result<Response, Error> {
     let Some(deployment) = applied.deployment else { return print(api, path).await };
     let warnings = with_shared_services(Vec::new(), applied);
     let deployed = Deployed { deployment, asked: &[], warnings, is_repeated: false };
     answer(api, request, &*api.state().await?, &deployed)
 }
 
-async fn print<C: ControlPlane>(api: &Api<C>, path: PathId) -> Result<Response, Error> {
+async fn print(api: &Api, path: PathId) -> Result<Response, Error> {
     let (state, now) = (api.state().await?, (api.control.now(), api.control.moment()));
     match state.environment(&path) {
         Some(it) => ok(&to_wire::environment(&state, it, now)),

@@ -25,7 +25,7 @@ use wire::v2::EventBody;
 const HEARTBEAT: &[u8] = b"\r\n";
 
 /// Opens a stream of events.
-pub(crate) async fn stream<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn stream(api: &Api, request: &Request) -> Result<Response, Error> {
     if !request.accepts("text/event-stream") {
         return Err(Error::NotAcceptable);
     }
@@ -70,8 +70,8 @@ pub(crate) async fn stream<C: ControlPlane>(api: &Api<C>, request: &Request) -> 
 }
 
 /// One client's stream.
-struct Reader<C: ControlPlane> {
-    api: Api<C>,
+struct Reader {
+    api: Api,
     items: BoxStream<'static, EventItem>,
     notices: broadcast::Receiver<Frame>,
     ready: VecDeque<Bytes>,
@@ -88,14 +88,14 @@ struct Reader<C: ControlPlane> {
 }
 
 /// Tells the other readers that this one has gone.
-impl<C: ControlPlane> Drop for Reader<C> {
+impl Drop for Reader {
     fn drop(&mut self) {
         let remote_address = std::mem::take(&mut self.remote_address);
         self.api.notify(EventBody::EventStreamDetached { remote_address });
     }
 }
 
-impl<C: ControlPlane> Reader<C> {
+impl Reader {
     /// The next bytes to send; `None` at the end.
     async fn next(&mut self) -> Option<Bytes> {
         loop {

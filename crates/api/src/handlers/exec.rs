@@ -48,7 +48,7 @@ const MESSAGE_BYTES_MAX: usize = 1 << 20;
 type Socket = WebSocketStream<TokioIo<Upgraded>>;
 
 /// `GET /v3/instances/{instance}/exec`
-pub(crate) async fn run<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn run(api: &Api, request: &Request) -> Result<Response, Error> {
     let state = api.state().await?;
     let name = &request.params.name;
     let id = name.parse::<InstanceId>().ok().or_else(|| to_wire::parse_task_id(name).ok().map(|it| it.1));

@@ -10,7 +10,7 @@ use control::ControlPlane;
 use wire::to_wire;
 
 /// `GET /v3/apps/{id}/explain`: pods are explained as well. What would help is tried, which may take a while.
-pub(crate) async fn app<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn app(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let (state, now) = (api.state().await?, api.control.moment());
     let app = state.live_app(&id).ok_or_else(|| Error::no_app(&id))?;
@@ -18,7 +18,7 @@ pub(crate) async fn app<C: ControlPlane>(api: &Api<C>, request: &Request) -> Res
 }
 
 /// `GET /v3/deployments/{deployment}/explain`
-pub(crate) async fn deployment<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn deployment(api: &Api, request: &Request) -> Result<Response, Error> {
     let name = &request.params.name;
     let state = api.state().await?;
     let found = name.parse().ok().and_then(|it: DeploymentId| state.deployment(it));
@@ -28,7 +28,7 @@ pub(crate) async fn deployment<C: ControlPlane>(api: &Api<C>, request: &Request)
 }
 
 /// `GET /v3/instances/{instance}/explain`
-pub(crate) async fn instance<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn instance(api: &Api, request: &Request) -> Result<Response, Error> {
     let name = &request.params.name;
     let state = api.state().await?;
     let id = name.parse().ok().or_else(|| to_wire::parse_task_id(name).ok().map(|it| it.1));
@@ -37,7 +37,7 @@ pub(crate) async fn instance<C: ControlPlane>(api: &Api<C>, request: &Request) -
 }
 
 /// `GET /v3/nodes/{node}/explain`
-pub(crate) async fn node<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn node(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.node()?;
     let state = api.state().await?;
     let node = state.node(&id).ok_or_else(|| Error::NotFound(Missing::Node, format!("Node '{id}' does not exist")))?;

@@ -16,7 +16,7 @@ use wire::to_wire::{Embed, GroupEmbed, Tree};
 use wire::{time, to_wire, v2};
 
 /// `GET /v2/groups/{id}?embed=`
-pub(crate) async fn get<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
     let path = path_of(request)?;
     let state = api.state().await?;
     check_there(&state, &path)?;
@@ -25,7 +25,7 @@ pub(crate) async fn get<C: ControlPlane>(api: &Api<C>, request: &Request) -> Res
 }
 
 /// `GET /v2/groups/{id}/apps?embed=`: the apps in it, at any depth.
-pub(crate) async fn apps<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn apps(api: &Api, request: &Request) -> Result<Response, Error> {
     let path = path_of(request)?;
     let state = api.state().await?;
     check_there(&state, &path)?;
@@ -35,7 +35,7 @@ pub(crate) async fn apps<C: ControlPlane>(api: &Api<C>, request: &Request) -> Re
 }
 
 /// `GET /v2/groups/{id}/versions`: those of the tree in which the group was there, newest first.
-pub(crate) async fn versions<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn versions(api: &Api, request: &Request) -> Result<Response, Error> {
     let path = path_of(request)?;
     let state = api.state().await?;
     check_there(&state, &path)?;
@@ -44,7 +44,7 @@ pub(crate) async fn versions<C: ControlPlane>(api: &Api<C>, request: &Request) -
 }
 
 /// `GET /v2/groups/{id}/versions/{version}?embed=`
-pub(crate) async fn version<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn version(api: &Api, request: &Request) -> Result<Response, Error> {
     let path = path_of(request)?;
     let version = parse_version(&request.params.name)?;
     let state = api.state().await?;
@@ -59,7 +59,7 @@ pub(crate) async fn version<C: ControlPlane>(api: &Api<C>, request: &Request) ->
 }
 
 /// `POST /v2/groups/{id}?force=`
-pub(crate) async fn create<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn create(api: &Api, request: &Request) -> Result<Response, Error> {
     let force = request.query.flag("force", false)?;
     let Asked { state, path, change, warnings, .. } = asked(api, request).await?;
     drop(state);
@@ -74,7 +74,7 @@ pub(crate) async fn create<C: ControlPlane>(api: &Api<C>, request: &Request) -> 
 }
 
 /// `PUT /v2/groups/{id}?force=&dryRun=`
-pub(crate) async fn put<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error> {
     let force = request.query.flag("force", false)?;
     let dry = request.query.flag("dryRun", false)?;
     let Asked { state, path, current, change, warnings } = asked(api, request).await?;
@@ -101,7 +101,7 @@ pub(crate) async fn put<C: ControlPlane>(api: &Api<C>, request: &Request) -> Res
 }
 
 /// `PUT /v2/groups/{id}/versions/{version}?force=`: makes the group what it was then.
-pub(crate) async fn restore<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn restore(api: &Api, request: &Request) -> Result<Response, Error> {
     let force = request.query.flag("force", false)?;
     let (path, version) = (path_of(request)?, parse_version(&request.params.name)?);
     let current = Tree::now(&*api.state().await?, &path).version();
@@ -120,7 +120,7 @@ fn with_version_of(applied: Applied, current: Version) -> Applied {
 }
 
 /// `PATCH /v2/groups/{id}`: Marathon's only use of it is `enforceRole`.
-pub(crate) async fn patch<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn patch(api: &Api, request: &Request) -> Result<Response, Error> {
     let path = path_of(request)?;
     let warnings = from_wire::group_patch(&path, &request.object()?)?;
     request.check_strict(&warnings)?;
@@ -131,7 +131,7 @@ pub(crate) async fn patch<C: ControlPlane>(api: &Api<C>, request: &Request) -> R
 }
 
 /// `DELETE /v2/groups/{id}?force=`
-pub(crate) async fn delete<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn delete(api: &Api, request: &Request) -> Result<Response, Error> {
     let force = request.query.flag("force", false)?;
     let applied = api.submit(request, Command::RemoveGroup { group: path_of(request)?, force }).await?;
     Ok(deployment_result(StatusCode::OK, &applied))
@@ -155,7 +155,7 @@ struct Asked {
     warnings: Vec<Warning>,
 }
 
-async fn asked<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Asked, Error> {
+async fn asked(api: &Api, request: &Request) -> Result<Asked, Error> {
     let base = path_of(request)?;
     let body = request.object()?;
     let path = from_wire::group_path(&base, &body)?;
@@ -186,8 +186,8 @@ fn check_granted(place: &str, group: &GroupUpdate, state: &State) -> Result<(), 
 }
 
 /// What a change would do: it is applied to a copy of the cluster.
-fn rehearse<C: ControlPlane>(
-    api: &Api<C>,
+fn rehearse(
+    api: &Api,
     request: &Request,
     state: &State,
     command: Command,
@@ -201,7 +201,7 @@ fn rehearse<C: ControlPlane>(
     Ok((v2::DeploymentSteps { steps }, applied))
 }
 
-async fn answer<C: ControlPlane>(api: &Api<C>, request: &Request, tree: Tree, state: Arc<State>) -> Response {
+async fn answer(api: &Api, request: &Request, tree: Tree, state: Arc<State>) -> Response {
     let embed = embed(&request.query);
     api.definitions.answer(tree.pieces(embed), state, embed.app, api.control.moment()).await
 }

@@ -39,7 +39,7 @@ const BEHIND_MAX: Duration = Duration::from_secs(1);
 const TAIL_MAX: usize = 10_000;
 
 /// Opens a stream of what happens in a deployment.
-pub(crate) async fn of_deployment<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn of_deployment(api: &Api, request: &Request) -> Result<Response, Error> {
     if !request.accepts("text/event-stream") {
         return Err(Error::NotAcceptable);
     }
@@ -66,7 +66,7 @@ pub(crate) async fn of_deployment<C: ControlPlane>(api: &Api<C>, request: &Reque
 }
 
 /// `GET /v3/events?app=&node=&type=&since=&tail=&after=&follow=`
-pub(crate) async fn of_cluster<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn of_cluster(api: &Api, request: &Request) -> Result<Response, Error> {
     let is_lines = request.named(&["text/event-stream"]).is_none();
     if is_lines && !request.accepts("application/x-ndjson") && !request.accepts("application/json") {
         return Err(Error::NotAcceptable);
@@ -104,7 +104,7 @@ struct Asked {
 }
 
 /// All that is wrong is told at once.
-fn asked<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Asked, Error> {
+fn asked(api: &Api, request: &Request) -> Result<Asked, Error> {
     let (mut wrong, given) = (Vec::new(), &request.query);
     let mut wanted = Wanted { node: given.first("node").map(str::to_owned), ..Wanted::default() };
     match given.first("app").map(PathId::parse) {
@@ -175,8 +175,8 @@ impl Wanted {
 }
 
 /// One client's stream.
-struct Reader<C: ControlPlane> {
-    api: Api<C>,
+struct Reader {
+    api: Api,
     about: About,
     /// Behind this it has not been told anything.
     resume: Option<Position>,
@@ -194,9 +194,9 @@ struct Reader<C: ControlPlane> {
     seated: Seated,
 }
 
-impl<C: ControlPlane> Reader<C> {
+impl Reader {
     fn new(
-        api: &Api<C>,
+        api: &Api,
         request: &Request,
         about: About,
         from: u64,

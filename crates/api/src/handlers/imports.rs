@@ -16,12 +16,12 @@ use wire::{to_wire, v3};
 type Stores = [(NodeId, Result<Vec<(DataSnapshot, DataState)>, String>)];
 
 /// `GET /v3/imports/{id}`
-pub(crate) async fn get<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
     ok(&latest(api, &app_id(request)?).await?)
 }
 
 /// `POST /v3/imports/{id}`
-pub(crate) async fn start<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Error> {
     let (id, requested) = (app_id(request)?, from_wire::import(&request.object()?)?);
     let state = api.state().await?;
     let app = state.live_app(&id).ok_or_else(|| Error::no_app(&id))?;
@@ -53,7 +53,7 @@ pub(crate) async fn start<C: ControlPlane>(api: &Api<C>, request: &Request) -> R
 }
 
 /// `DELETE /v3/imports/{id}`
-pub(crate) async fn cancel<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn cancel(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = app_id(request)?;
     api.submit(request, Command::ChangeVolumes { change: VolumeChange::CancelImport { app: id.clone() } }).await?;
     ok(&latest(api, &id).await?)
@@ -63,7 +63,7 @@ fn app_id(request: &Request) -> Result<AppId, Error> {
     AppId::parse(&request.params.path).map_err(|error| Error::Argument(format!("invalid app id: {error}")))
 }
 
-async fn latest<C: ControlPlane>(api: &Api<C>, id: &AppId) -> Result<v3::Import, Error> {
+async fn latest(api: &Api, id: &AppId) -> Result<v3::Import, Error> {
     let state = api.state().await?;
     let app = state.live_app(id).ok_or_else(|| Error::no_app(id))?;
     let import = app.import.as_ref();

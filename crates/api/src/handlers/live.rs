@@ -32,7 +32,7 @@ const BEHIND_MAX: Duration = Duration::from_secs(1);
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
 /// Opens the stream.
-pub(crate) async fn stream<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn stream(api: &Api, request: &Request) -> Result<Response, Error> {
     if !request.accepts("text/event-stream") {
         return Err(Error::NotAcceptable);
     }
@@ -138,8 +138,8 @@ impl Due {
 }
 
 /// Tells one reader.
-struct Teller<C: ControlPlane> {
-    api: Api<C>,
+struct Teller {
+    api: Api,
     /// Whose entries the ids name.
     cluster: ClusterId,
     items: BoxStream<'static, EventItem>,
@@ -154,7 +154,7 @@ struct Teller<C: ControlPlane> {
     seated: Seated,
 }
 
-impl<C: ControlPlane> Teller<C> {
+impl Teller {
     /// The next bytes to send; `None` at the end.
     async fn next(&mut self) -> Option<Bytes> {
         loop {

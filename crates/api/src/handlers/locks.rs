@@ -14,7 +14,7 @@ use wire::from_wire;
 use wire::{time, to_wire, v3};
 
 /// `GET /v3/locks?path=`
-pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
     let path = request.query.first("path").map(PathId::parse).transpose();
     let path = path.map_err(|error| Error::Argument(format!("parameter 'path': {error}")))?;
     let state = api.state().await?;
@@ -28,7 +28,7 @@ pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Re
 }
 
 /// `GET /v3/locks/{lock}`
-pub(crate) async fn get<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = id(request)?;
     let state = api.state().await?;
     let lock = state.lock(id).ok_or_else(|| unknown(request))?;
@@ -36,7 +36,7 @@ pub(crate) async fn get<C: ControlPlane>(api: &Api<C>, request: &Request) -> Res
 }
 
 /// `POST /v3/locks`
-pub(crate) async fn add<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn add(api: &Api, request: &Request) -> Result<Response, Error> {
     let from_wire::Locking { path, pins, terms } = from_wire::lock(&request.object()?)?;
     let state = api.state().await?;
     let who = request.principal();
@@ -64,7 +64,7 @@ pub(crate) async fn add<C: ControlPlane>(api: &Api<C>, request: &Request) -> Res
 }
 
 /// `DELETE /v3/locks/{lock}?break=`
-pub(crate) async fn delete<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn delete(api: &Api, request: &Request) -> Result<Response, Error> {
     let lock = id(request)?;
     let broken = request.query.first("break").map(|it| it.trim().to_owned());
     if broken.as_ref().is_some_and(String::is_empty) {
@@ -77,7 +77,7 @@ pub(crate) async fn delete<C: ControlPlane>(api: &Api<C>, request: &Request) -> 
 }
 
 /// `POST /v3/apps/{id}/rollback?force=`
-pub(crate) async fn roll_back<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn roll_back(api: &Api, request: &Request) -> Result<Response, Error> {
     let (app, force) = (request.app()?, request.query.flag("force", false)?);
     let body = if request.body.trim_ascii().is_empty() { serde_json::Map::new() } else { request.object()? };
     let from_wire::GoingBack { to, pin } = from_wire::going_back(&body)?;
@@ -120,7 +120,7 @@ fn nothing_to_restore(group: &PathId, newer: &[AppId]) -> String {
     )
 }
 
-fn rollback<C: ControlPlane>(api: &Api<C>, applied: &Applied, to: Version) -> v3::Rollback {
+fn rollback(api: &Api, applied: &Applied, to: Version) -> v3::Rollback {
     v3::Rollback {
         to: time::print(to),
         version: time::print(applied.version.unwrap_or(to)),
@@ -139,7 +139,7 @@ fn accepted(request: &Request, body: &v3::Rollback) -> Response {
 }
 
 /// The lock that a change has taken.
-fn taken<C: ControlPlane>(api: &Api<C>, applied: &Applied) -> Option<v3::Lock> {
+fn taken(api: &Api, applied: &Applied) -> Option<v3::Lock> {
     applied.lock.as_ref().map(|it| to_wire::lock(it, (api.control.now(), api.control.moment())))
 }
 

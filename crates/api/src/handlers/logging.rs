@@ -13,12 +13,12 @@ use wire::from_wire::Problems;
 use wire::v2;
 
 /// `GET /logging`
-pub(crate) fn levels<C>(api: &Api<C>) -> Result<Response, Error> {
+pub(crate) fn levels(api: &Api) -> Result<Response, Error> {
     ok(&logging(api)?.levels())
 }
 
 /// `POST /logging`
-pub(crate) fn set<C>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) fn set(api: &Api, request: &Request) -> Result<Response, Error> {
     let logging = logging(api)?;
     let body = request.object()?;
     let mut problems = Problems::default();
@@ -58,7 +58,7 @@ pub(crate) fn set<C>(api: &Api<C>, request: &Request) -> Result<Response, Error>
     ok(&v2::LoggerChange { level: level.name().to_owned(), logger, duration_seconds: seconds })
 }
 
-fn logging<C>(api: &Api<C>) -> Result<&Arc<dyn Logging>, Error> {
+fn logging(api: &Api) -> Result<&Arc<dyn Logging>, Error> {
     let missing =
         || Error::NotFound(Missing::Other, "the log levels of this program cannot be changed while it runs".to_owned());
     api.config.logging.as_ref().ok_or_else(missing)

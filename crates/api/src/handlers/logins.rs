@@ -26,7 +26,7 @@ const PAGE: &str = "/ui/login";
 const INTERVAL_S: u64 = 5;
 
 /// `POST /v3/login`: where a browser goes to log in.
-pub(crate) async fn begin<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn begin(api: &Api, request: &Request) -> Result<Response, Error> {
     let (provider, _turn) = provider(api)?;
     let begun = provider.begin(page(request)).await?;
     let mut response = ok(&v3::LoginBegun { url: begun.url })?;
@@ -35,7 +35,7 @@ pub(crate) async fn begin<C: ControlPlane>(api: &Api<C>, request: &Request) -> R
 }
 
 /// `POST /v3/login/code`: it has come back, and keeps a token from now on.
-pub(crate) async fn finish<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn finish(api: &Api, request: &Request) -> Result<Response, Error> {
     let (provider, _turn) = provider(api)?;
     let [code, state] = from_wire::login(&request.object()?)?;
     let secret = cookie(&request.headers, BEGUN).unwrap_or_default();
@@ -47,7 +47,7 @@ pub(crate) async fn finish<C: ControlPlane>(api: &Api<C>, request: &Request) -> 
 }
 
 /// `POST /v3/login/device`: what somebody types at the provider's, for a command line to be let in.
-pub(crate) async fn begin_device<C: ControlPlane>(api: &Api<C>) -> Result<Response, Error> {
+pub(crate) async fn begin_device(api: &Api) -> Result<Response, Error> {
     let (provider, _turn) = provider(api)?;
     let begun = provider.begin_device().await?;
     ok(&v3::DeviceLogin {
@@ -61,7 +61,7 @@ pub(crate) async fn begin_device<C: ControlPlane>(api: &Api<C>) -> Result<Respon
 }
 
 /// `POST /v3/login/device/look`: the command line's token, once he has typed it.
-pub(crate) async fn look_at_device<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn look_at_device(api: &Api, request: &Request) -> Result<Response, Error> {
     let (provider, _turn) = provider(api)?;
     let (code, interval_s) = from_wire::device(&request.object()?)?;
     let person = match provider.look_at_device(&code, interval_s.unwrap_or(INTERVAL_S)).await? {
@@ -79,7 +79,7 @@ pub(crate) async fn look_at_device<C: ControlPlane>(api: &Api<C>, request: &Requ
 }
 
 /// The provider, and the right to ask it.
-fn provider<C>(api: &Api<C>) -> Result<(&Provider, OwnedSemaphorePermit), Error> {
+fn provider(api: &Api) -> Result<(&Provider, OwnedSemaphorePermit), Error> {
     let provider = api.provider.as_ref().ok_or(Fault::Unknown)?;
     Ok((provider, provider.turn().ok_or(Error::Busy { what: "logins" })?))
 }
@@ -94,11 +94,7 @@ fn page(request: &Request) -> String {
 }
 
 /// Makes the token of somebody whom the provider knows: itself, and what the cluster keeps of it.
-async fn log_in<C: ControlPlane>(
-    api: &Api<C>,
-    provider: &Provider,
-    person: &Person,
-) -> Result<(String, Arc<Token>), Error> {
+async fn log_in(api: &Api, provider: &Provider, person: &Person) -> Result<(String, Arc<Token>), Error> {
     let text = new_token().map_err(|_| Error::Busy { what: "requests" })?;
     let terms = provider.login.terms(person, sum_of(&text))?;
     api.control.submit(Principal::Leader, Command::AddToken { terms: terms.clone() }).await?;

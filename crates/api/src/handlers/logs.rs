@@ -45,7 +45,7 @@ enum Form {
 }
 
 /// `GET /v3/logs`
-pub(crate) async fn get<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
     let (form, kind) = form(request)?;
     let query = query(api, request).await?;
     if query.exact && matches!(form, Form::Text { .. }) {
@@ -122,7 +122,7 @@ fn file_name(query: &LogQuery, form: Form, gzip: bool) -> String {
 }
 
 /// What is asked for. All that is wrong is told at once.
-async fn query<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<LogQuery, Error> {
+async fn query(api: &Api, request: &Request) -> Result<LogQuery, Error> {
     let mut wrong = Vec::new();
     let given = &request.query;
     let mut query = LogQuery { container: given.first("container").map(str::to_owned), ..LogQuery::default() };
@@ -235,14 +235,14 @@ fn print_place(places: &Places) -> Option<String> {
 }
 
 /// Tells one reader.
-struct Teller<C: ControlPlane> {
-    lines: Merged<C>,
+struct Teller {
+    lines: Merged,
     form: Form,
     seated: Option<Seated>,
-    api: Api<C>,
+    api: Api,
 }
 
-impl<C: ControlPlane> Teller<C> {
+impl Teller {
     /// The next bytes to send; none at the end.
     async fn next(&mut self) -> Option<Bytes> {
         loop {

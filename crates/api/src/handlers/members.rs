@@ -13,7 +13,7 @@ use http::{HeaderMap, StatusCode};
 use wire::{time, v3};
 
 /// `GET /v3/members?own=`
-pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
     let mut members = vec![own(api).await];
     if !request.query.flag("own", false)? {
         let others = api.control.others();
@@ -32,7 +32,7 @@ pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Re
 }
 
 /// `DELETE /v3/members/{member}`: one that goes for good.
-pub(crate) async fn remove<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Error> {
     let name = &request.params.name;
     let unknown = || Error::NotFound(Missing::Other, format!("There is no member '{}'", name.escape_debug()));
     let member = name.parse().map_err(|_| unknown())?;
@@ -40,7 +40,7 @@ pub(crate) async fn remove<C: ControlPlane>(api: &Api<C>, request: &Request) -> 
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-async fn own<C: ControlPlane>(api: &Api<C>) -> v3::Member {
+async fn own(api: &Api) -> v3::Member {
     let leadership = api.control.leadership();
     let state = api.control.member().await;
     let mib = |bytes: u64| wire::v2::Number((bytes >> 20) as f64);
@@ -72,7 +72,7 @@ async fn own<C: ControlPlane>(api: &Api<C>) -> v3::Member {
     }
 }
 
-async fn other<C: ControlPlane>(api: &Api<C>, address: &str, asker: &HeaderMap) -> v3::Member {
+async fn other(api: &Api, address: &str, asker: &HeaderMap) -> v3::Member {
     let asked = api.proxy.ask(address, "/v3/members?own=true", asker).await;
     let read = asked.and_then(|text| serde_json::from_slice::<v3::MemberList>(&text).map_err(|it| it.to_string()));
     let told = read.and_then(|mut it| it.members.pop().ok_or_else(|| "it says nothing of itself".to_owned()));

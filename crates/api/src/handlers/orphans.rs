@@ -24,13 +24,13 @@ const ASKED_AT_ONCE: usize = 16;
 const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
 
 /// `GET /v3/orphans`
-pub(crate) async fn list<C: ControlPlane>(api: &Api<C>) -> Result<Response, Error> {
+pub(crate) async fn list(api: &Api) -> Result<Response, Error> {
     let state = api.state().await?;
     ok(&v3::OrphanList { orphans: state.nodes().flat_map(|it| to_wire::orphans(it)).collect() })
 }
 
 /// `DELETE /v3/orphans/{orphan}`: has a container that no assignment covers ended and removed.
-pub(crate) async fn remove<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Error> {
     let instance = parse(&request.params.name)?;
     api.submit(request, Command::RemoveOrphans { instances: vec![instance] }).await?;
     tracing::info!(orphan = %instance, by = request.peer, "an orphan is to be removed");
@@ -38,13 +38,13 @@ pub(crate) async fn remove<C: ControlPlane>(api: &Api<C>, request: &Request) -> 
 }
 
 /// `GET /v3/orphans/adoption?id=`: agents are asked, and it is played on a copy of the cluster.
-pub(crate) async fn foresee_adoption<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn foresee_adoption(api: &Api, request: &Request) -> Result<Response, Error> {
     let (told, _) = look(api, request).await?;
     ok(&told)
 }
 
 /// `POST /v3/orphans/adoption?id=`: app by app, so that what speaks against one keeps no other from it.
-pub(crate) async fn adopt<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn adopt(api: &Api, request: &Request) -> Result<Response, Error> {
     let (mut told, all) = look(api, request).await?;
     for ((app, adoptions), told) in all.into_iter().zip(&mut told.apps).filter(|(_, told)| told.refused.is_none()) {
         match api.submit(request, Command::AdoptOrphans { app, adoptions }).await {
@@ -66,10 +66,7 @@ fn parse(name: &str) -> Result<InstanceId, Error> {
 }
 
 /// What adopting the orphans would do that the request names, or all; and the orders for it, app by app.
-async fn look<C: ControlPlane>(
-    api: &Api<C>,
-    request: &Request,
-) -> Result<(v3::Adoption, BTreeMap<AppId, Vec<Adoption>>), Error> {
+async fn look(api: &Api, request: &Request) -> Result<(v3::Adoption, BTreeMap<AppId, Vec<Adoption>>), Error> {
     let named: BTreeSet<InstanceId> = request.query.all("id").map(parse).collect::<Result<_, _>>()?;
     let state = api.state().await?;
     if let Some(instance) = named.iter().find(|id| !state.nodes().any(|it| it.orphans.contains_key(*id))) {
@@ -109,7 +106,7 @@ async fn look<C: ControlPlane>(
     Ok((v3::Adoption { apps, left }, all))
 }
 
-async fn remembered<C: ControlPlane>(api: &Api<C>, node: &NodeId) -> Result<Vec<Remembered>, String> {
+async fn remembered(api: &Api, node: &NodeId) -> Result<Vec<Remembered>, String> {
     let mut answers = api.control.remembered(node);
     let all = async {
         let mut all = Vec::new();
@@ -136,7 +133,7 @@ fn why_left(node: &Node, orphan: &Orphan, silence: Option<&String>) -> String {
     }
 }
 
-fn outlook<C: ControlPlane>(api: &Api<C>, state: &State, app: &AppId, adoptions: &[Adoption]) -> v3::AdoptedApp {
+fn outlook(api: &Api, state: &State, app: &AppId, adoptions: &[Adoption]) -> v3::AdoptedApp {
     let newest = adoptions.iter().max_by_key(|it| it.version);
     let orphans = adoptions.iter().flat_map(|it| &it.orphans).map(|it| it.seen.instance.to_string()).collect();
     let told = v3::AdoptedApp {

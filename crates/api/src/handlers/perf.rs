@@ -11,7 +11,7 @@ use http::StatusCode;
 use wire::{from_wire, to_wire, v3};
 
 /// `GET /v3/perf?app=`
-pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
     let app = request.query.first("app").map(PathId::parse).transpose();
     let app = app.map_err(|err| Error::Argument(format!("parameter 'app': {err}")))?;
     let state = api.state().await?;
@@ -23,7 +23,7 @@ pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Re
 }
 
 /// `POST /v3/perf/{id}`
-pub(crate) async fn add<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn add(api: &Api, request: &Request) -> Result<Response, Error> {
     let app = path_of(request)?;
     let report = Box::new(from_wire::perf_report(&request.object()?)?);
     api.submit(request, Command::AddPerfReport { app: app.clone(), report }).await?;

@@ -13,7 +13,7 @@ use control::ControlPlane;
 use wire::{to_wire, v3};
 
 /// `POST /v3/plan?strict=`: nothing is changed. To foresee a large change takes a while.
-pub(crate) async fn plan<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn plan(api: &Api, request: &Request) -> Result<Response, Error> {
     let wanted = Wanted::read(&request.object()?)?;
     let state = api.state().await?;
     let (mut order, mut warnings) = wanted.order(&state)?;

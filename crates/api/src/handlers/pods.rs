@@ -18,21 +18,21 @@ use wire::{time, v2};
 const ATTEMPTS: usize = 5;
 
 /// `GET /v2/pods`, and `HEAD`, by which clients ask whether there are pods at all.
-pub(crate) async fn list<C: ControlPlane>(api: &Api<C>) -> Result<Response, Error> {
+pub(crate) async fn list(api: &Api) -> Result<Response, Error> {
     let state = api.state().await?;
     let pods = state.apps().filter(|it| is_pod(it) && !it.removing);
     ok(&pods.map(|it| to_wire::pod(&it.current)).collect::<Vec<_>>())
 }
 
 /// `GET /v2/pods/{id}`
-pub(crate) async fn get<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let state = api.state().await?;
     ok(&to_wire::pod(&pod_of(&state, &id)?.current))
 }
 
 /// `POST /v2/pods?force=`
-pub(crate) async fn create<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn create(api: &Api, request: &Request) -> Result<Response, Error> {
     let force = request.query.flag("force", false)?;
     let definition = request.object()?;
     let id = from_wire::app_id(&definition)?;
@@ -51,7 +51,7 @@ pub(crate) async fn create<C: ControlPlane>(api: &Api<C>, request: &Request) -> 
 }
 
 /// `PUT /v2/pods/{id}?force=`: the definition replaces what is there; an absent field takes its default.
-pub(crate) async fn put<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error> {
     let force = request.query.flag("force", false)?;
     let id = request.app()?;
     let definition = request.object()?;
@@ -80,7 +80,7 @@ pub(crate) async fn put<C: ControlPlane>(api: &Api<C>, request: &Request) -> Res
 }
 
 /// `DELETE /v2/pods/{id}?force=`
-pub(crate) async fn delete<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn delete(api: &Api, request: &Request) -> Result<Response, Error> {
     let force = request.query.flag("force", false)?;
     let id = request.app()?;
     pod_of(&*api.state().await?, &id)?;
@@ -95,14 +95,14 @@ pub(crate) async fn delete<C: ControlPlane>(api: &Api<C>, request: &Request) -> 
 }
 
 /// `GET /v2/pods::status`
-pub(crate) async fn list_status<C: ControlPlane>(api: &Api<C>) -> Result<Response, Error> {
+pub(crate) async fn list_status(api: &Api) -> Result<Response, Error> {
     let state = api.state().await?;
     let pods = state.apps().filter(|it| is_pod(it));
     ok(&pods.map(|it| to_wire::pod_status(&state, it)).collect::<Vec<_>>())
 }
 
 /// `GET /v2/pods/{id}::status`: also of a pod that was deleted, until its instances have ended.
-pub(crate) async fn status<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn status(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let state = api.state().await?;
     let pod = state.app(&id).filter(|it| is_pod(it)).ok_or_else(|| no_pod(&id))?;
@@ -110,7 +110,7 @@ pub(crate) async fn status<C: ControlPlane>(api: &Api<C>, request: &Request) -> 
 }
 
 /// `GET /v2/pods/{id}::versions`: newest first.
-pub(crate) async fn versions<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn versions(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let state = api.state().await?;
     // One that was an app's is no version of the pod.
@@ -119,7 +119,7 @@ pub(crate) async fn versions<C: ControlPlane>(api: &Api<C>, request: &Request) -
 }
 
 /// `GET /v2/pods/{id}::versions/{version}`
-pub(crate) async fn version<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn version(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let version = parse_version(&request.params.name)?;
     let state = api.state().await?;
@@ -130,7 +130,7 @@ pub(crate) async fn version<C: ControlPlane>(api: &Api<C>, request: &Request) ->
 }
 
 /// `DELETE /v2/pods/{id}::instances?wipe=`: kills those that the body lists; unknown ones are passed over.
-pub(crate) async fn kill<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn kill(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let ids = from_wire::pod_instance_ids(&request.array()?)?;
     let state = api.state().await?;
@@ -151,7 +151,7 @@ pub(crate) async fn kill<C: ControlPlane>(api: &Api<C>, request: &Request) -> Re
 }
 
 /// `DELETE /v2/pods/{id}::instances/{instance}?wipe=`
-pub(crate) async fn kill_one<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn kill_one(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let name = &request.params.name;
     let state = api.state().await?;
@@ -180,7 +180,7 @@ fn pod_exists(id: &AppId) -> Error {
 }
 
 /// Why a pod cannot be created: there is one, or an app.
-async fn exists<C: ControlPlane>(api: &Api<C>, id: AppId) -> Result<Error, Error> {
+async fn exists(api: &Api, id: AppId) -> Result<Error, Error> {
     let state = api.state().await?;
     Ok(if pod_of(&state, &id).is_ok() { pod_exists(&id) } else { Rejected::Exists { app: id }.into() })
 }
@@ -220,8 +220,8 @@ fn instance_of<'a>(state: &'a State, pod: &AppId, name: &str) -> Option<&'a Inst
 }
 
 /// Kills, and prints the instances as they are then; nothing to kill is no error.
-async fn submit_kill<C: ControlPlane>(
-    api: &Api<C>,
+async fn submit_kill(
+    api: &Api,
     request: &Request,
     state: &State,
     chosen: &[&Instance],

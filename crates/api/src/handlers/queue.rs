@@ -12,7 +12,7 @@ use http::StatusCode;
 use wire::{to_wire, v2};
 
 /// `GET /v2/queue?embed=lastUnusedOffers`
-pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
     let embed = request.query.all("embed").any(|it| it == "lastUnusedOffers");
     let state = api.state().await?;
     let now @ (_, moment) = (api.control.now(), api.control.moment());
@@ -22,7 +22,7 @@ pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Re
 }
 
 /// `DELETE /v2/queue/{id}/delay`
-pub(crate) async fn delete_delay<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn delete_delay(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let state = api.state().await?;
     let is_queued = state.live_app(&id).is_some_and(|it| explain::app(&state, it, api.control.moment()).is_some());

@@ -12,7 +12,7 @@ use http::StatusCode;
 use wire::{from_wire, to_wire, v3};
 
 /// `GET /v3/rebalance`: played on a copy of the cluster, which may take a while.
-pub(crate) async fn foresee<C: ControlPlane>(api: &Api<C>) -> Result<Response, Error> {
+pub(crate) async fn foresee(api: &Api) -> Result<Response, Error> {
     let state = api.state().await?;
     match state.moving().count() as u32 {
         0 => ok(&to_wire::rebalance(&rebalance(&state, api.control.moment()))),
@@ -21,7 +21,7 @@ pub(crate) async fn foresee<C: ControlPlane>(api: &Api<C>) -> Result<Response, E
 }
 
 /// `POST /v3/rebalance`
-pub(crate) async fn begin<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn begin(api: &Api, request: &Request) -> Result<Response, Error> {
     let named = from_wire::moving(&request.object()?)?;
     let id = |name: &String| {
         let id = name.parse().ok().or_else(|| to_wire::parse_task_id(name).ok().map(|it| it.1));
@@ -33,12 +33,12 @@ pub(crate) async fn begin<C: ControlPlane>(api: &Api<C>, request: &Request) -> R
 }
 
 /// `DELETE /v3/rebalance`: who has no successor yet stays.
-pub(crate) async fn end<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn end(api: &Api, request: &Request) -> Result<Response, Error> {
     tell(api, request, Vec::new()).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-async fn tell<C: ControlPlane>(api: &Api<C>, request: &Request, instances: Vec<InstanceId>) -> Result<(), Error> {
+async fn tell(api: &Api, request: &Request, instances: Vec<InstanceId>) -> Result<(), Error> {
     match api.submit(request, Command::Move { instances }).await {
         Ok(_) | Err(SubmitError::Rejected(Rejected::Nothing)) => Ok(()),
         Err(error) => Err(error.into()),

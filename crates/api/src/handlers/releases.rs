@@ -18,7 +18,7 @@ const DAYS_MAX: u32 = 3_650;
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 
 /// `GET /v3/releases?project=`
-pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
     let state = api.state().await?;
     let project = request.query.first("project").map(PathId::parse).transpose();
     let project = project.map_err(|err| Error::Argument(format!("parameter 'project': {err}")))?;
@@ -30,13 +30,13 @@ pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Re
 }
 
 /// `GET /v3/releases/{id}`
-pub(crate) async fn get<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
     let (project, name) = name_of(request)?;
     ok(&print(&*api.state().await?, &project, &name)?)
 }
 
 /// `PUT /v3/releases/{id}`
-pub(crate) async fn put<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error> {
     let (project, name) = name_of(request)?;
     let release = Box::new(from_wire::release(&name, &request.object()?)?);
     let sha = release.provenance.git.sha.clone();
@@ -52,7 +52,7 @@ pub(crate) async fn put<C: ControlPlane>(api: &Api<C>, request: &Request) -> Res
 }
 
 /// `GET /v3/flow?days=&to=`
-pub(crate) async fn flow<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn flow(api: &Api, request: &Request) -> Result<Response, Error> {
     let days = match request.query.first("days").map(str::parse::<u32>) {
         None => DAYS,
         Some(Ok(days)) if (1..=DAYS_MAX).contains(&days) => days,

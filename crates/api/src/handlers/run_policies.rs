@@ -13,19 +13,19 @@ use wire::from_wire;
 use wire::{to_wire, v3};
 
 /// `GET /v3/policies`
-pub(crate) async fn list<C: ControlPlane>(api: &Api<C>) -> Result<Response, Error> {
+pub(crate) async fn list(api: &Api) -> Result<Response, Error> {
     let state = api.state().await?;
     let policies = state.run_policies().map(|(path, it)| to_wire::run_policy(&state, path, it)).collect();
     ok(&v3::RunPolicyList { policies })
 }
 
 /// `GET /v3/policies/{id}`
-pub(crate) async fn get<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
     ok(&print(&*api.state().await?, path_of(request)?)?)
 }
 
 /// `PUT /v3/policies/{id}`
-pub(crate) async fn set<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn set(api: &Api, request: &Request) -> Result<Response, Error> {
     let path = path_of(request)?;
     let policy = Some(Box::new(from_wire::run_policy(&request.object()?)?));
     api.submit(request, Command::SetRunPolicy { path: path.clone(), policy }).await?;
@@ -35,7 +35,7 @@ pub(crate) async fn set<C: ControlPlane>(api: &Api<C>, request: &Request) -> Res
 }
 
 /// `DELETE /v3/policies/{id}`
-pub(crate) async fn remove<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Error> {
     api.submit(request, Command::SetRunPolicy { path: path_of(request)?, policy: None }).await?;
     let mut response = Response::new(Body::empty());
     *response.status_mut() = StatusCode::NO_CONTENT;

@@ -13,17 +13,17 @@ use wire::from_wire::{self, Setting};
 use wire::{to_wire, v3};
 
 /// `GET /v3/secrets`
-pub(crate) async fn list<C: ControlPlane>(api: &Api<C>) -> Result<Response, Error> {
+pub(crate) async fn list(api: &Api) -> Result<Response, Error> {
     ok(&v3::SecretList { secrets: to_wire::secrets(&*api.state().await?, None) })
 }
 
 /// `GET /v3/secrets/{id}`
-pub(crate) async fn get<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
     ok(&print(&*api.state().await?, path_of(request)?)?)
 }
 
 /// `PUT /v3/secrets/{id}?force=`
-pub(crate) async fn set<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn set(api: &Api, request: &Request) -> Result<Response, Error> {
     let (path, force) = (path_of(request)?, request.query.flag("force", false)?);
     let Setting { value, restart } = from_wire::secret(&request.object()?)?;
     let sealed = api.control.seal(&path, &value).map_err(Error::Unsealed)?;
@@ -41,7 +41,7 @@ pub(crate) async fn set<C: ControlPlane>(api: &Api<C>, request: &Request) -> Res
 }
 
 /// `DELETE /v3/secrets/{id}`
-pub(crate) async fn remove<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Error> {
     api.submit(request, Command::RemoveSecret { path: path_of(request)? }).await?;
     let mut response = Response::new(Body::empty());
     *response.status_mut() = StatusCode::NO_CONTENT;

@@ -47,7 +47,7 @@ impl Asked {
 }
 
 /// `GET /v3/stats`
-pub(crate) async fn get<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
     let asked = asked(request, api.control.now())?;
     let state = api.state().await?;
     if let Some(node) = asked.nodes.iter().find(|it| state.node(it).is_none()) {

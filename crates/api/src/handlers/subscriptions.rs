@@ -11,12 +11,12 @@ use wire::time;
 use wire::v2::{CallbackUrls, Event, EventBody};
 
 /// `GET /v2/eventSubscriptions`
-pub(crate) fn list<C>(api: &Api<C>) -> Result<Response, Error> {
+pub(crate) fn list(api: &Api) -> Result<Response, Error> {
     ok(&CallbackUrls { callback_urls: api.callbacks.urls() })
 }
 
 /// `POST /v2/eventSubscriptions?callbackUrl=`
-pub(crate) fn add<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) fn add(api: &Api, request: &Request) -> Result<Response, Error> {
     let url = url(request)?;
     api.callbacks.add(api.source(), &api.config.event_callbacks, url).map_err(|refused| match refused {
         Refused::NoUrl(_) => Error::Argument(refused.to_string()),
@@ -27,7 +27,7 @@ pub(crate) fn add<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Re
 }
 
 /// `DELETE /v2/eventSubscriptions?callbackUrl=`; one that is not there is no error, as in Marathon.
-pub(crate) fn remove<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) fn remove(api: &Api, request: &Request) -> Result<Response, Error> {
     let url = url(request)?;
     api.callbacks.remove(url);
     let body = EventBody::UnsubscribeEvent { client_ip: request.peer.clone(), callback_url: url.to_owned() };
@@ -41,7 +41,7 @@ fn url(request: &Request) -> Result<&str, Error> {
 }
 
 /// Answers with the event that tells others of it.
-fn tell<C: ControlPlane>(api: &Api<C>, body: EventBody) -> Result<Response, Error> {
+fn tell(api: &Api, body: EventBody) -> Result<Response, Error> {
     // Nobody may be reading.
     api.notify(body.clone());
     ok(&Event { timestamp: time::print(api.control.now()), body })

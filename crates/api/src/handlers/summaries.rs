@@ -14,7 +14,7 @@ use std::sync::Arc;
 use wire::to_wire;
 
 /// `GET /v3/apps?kind=&group=&status=&label=&text=`
-pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
     let filter = Filter::read(&request.query)?;
     let state = api.state().await?;
     let now = api.control.moment();
@@ -41,7 +41,7 @@ pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Re
 }
 
 /// `GET /v3/apps/{id}`
-pub(crate) async fn get<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let state = api.state().await?;
     let app = state.live_app(&id).ok_or_else(|| Error::no_app(&id))?;

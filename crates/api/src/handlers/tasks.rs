@@ -17,7 +17,7 @@ use wire::to_wire::{Piece, separated};
 use wire::v2;
 
 /// `GET /v2/tasks?status=`
-pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
     let mut states = Vec::new();
     for word in request.query.all("status") {
         states.push(match word {
@@ -36,7 +36,7 @@ pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Re
 }
 
 /// `GET /v2/apps/{id}/tasks`
-pub(crate) async fn list_of_app<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn list_of_app(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let state = api.state().await?;
     let chosen = choose(&state, [app_of(&state, &id)?].into_iter(), |_| true);
@@ -44,7 +44,7 @@ pub(crate) async fn list_of_app<C: ControlPlane>(api: &Api<C>, request: &Request
 }
 
 /// `GET /v2/apps/{group}/*/tasks`
-pub(crate) async fn list_below<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn list_below(api: &Api, request: &Request) -> Result<Response, Error> {
     let state = api.state().await?;
     let apps = apps_below(&state, &request.params.path).map(AsRef::as_ref);
     let chosen = choose(&state, apps, |_| true);
@@ -64,12 +64,7 @@ fn choose<'a>(
 }
 
 /// As JSON, or as the lines of text that old load balancer scripts read.
-async fn print<C: ControlPlane>(
-    api: &Api<C>,
-    request: &Request,
-    state: &Arc<State>,
-    chosen: Vec<Chosen<'_>>,
-) -> Result<Response, Error> {
+async fn print(api: &Api, request: &Request, state: &Arc<State>, chosen: Vec<Chosen<'_>>) -> Result<Response, Error> {
     if request.prefers_text() {
         let mut text = String::new();
         for (app, instances) in &chosen {
@@ -111,7 +106,7 @@ fn write_lines(text: &mut String, state: &State, app: &App, instances: &[&Arc<In
 }
 
 /// `DELETE /v2/apps/{id}/tasks?host=&scale=&force=&wipe=`
-pub(crate) async fn delete_of_app<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn delete_of_app(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let kill = Kill::read(request)?;
     let host = request.query.first("host").filter(|it| !matches!(*it, "" | "*"));
@@ -128,7 +123,7 @@ pub(crate) async fn delete_of_app<C: ControlPlane>(api: &Api<C>, request: &Reque
 }
 
 /// `DELETE /v2/apps/{id}/tasks/{task}?scale=&force=&wipe=`
-pub(crate) async fn delete_one<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn delete_one(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let kill = Kill::read(request)?;
     let name = &request.params.name;
@@ -145,7 +140,7 @@ pub(crate) async fn delete_one<C: ControlPlane>(api: &Api<C>, request: &Request)
 }
 
 /// `POST /v2/tasks/delete?scale=&force=&wipe=`
-pub(crate) async fn delete<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn delete(api: &Api, request: &Request) -> Result<Response, Error> {
     let kill = Kill::read(request)?;
     let body = request.object()?;
     let ids = wire::from_wire::task_ids(&body)?;
@@ -188,9 +183,9 @@ impl Kill {
     }
 
     /// Kills, and prints what was killed, or with `scale` the deployment that lowers the apps' numbers.
-    async fn carry_out<C: ControlPlane>(
+    async fn carry_out(
         &self,
-        api: &Api<C>,
+        api: &Api,
         request: &Request,
         state: &State,
         chosen: &[&Instance],
@@ -204,9 +199,9 @@ impl Kill {
     }
 
     /// Proposes the kill; nothing to kill is no error.
-    async fn submit<C: ControlPlane>(
+    async fn submit(
         &self,
-        api: &Api<C>,
+        api: &Api,
         request: &Request,
         instances: Vec<InstanceId>,
     ) -> Result<Option<cluster::Applied>, Error> {

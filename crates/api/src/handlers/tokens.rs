@@ -18,7 +18,7 @@ use wire::{from_wire, time, v3};
 const KEPT_S: u64 = 30 * 24 * 60 * 60;
 
 /// `GET /v3/tokens`
-pub(crate) async fn list<C: ControlPlane>(api: &Api<C>) -> Result<Response, Error> {
+pub(crate) async fn list(api: &Api) -> Result<Response, Error> {
     let state = api.state().await?;
     let mut tokens: Vec<_> = state.tokens().map(|it| print(it)).collect();
     tokens.sort_by(|a, b| a.name.cmp(&b.name));
@@ -26,7 +26,7 @@ pub(crate) async fn list<C: ControlPlane>(api: &Api<C>) -> Result<Response, Erro
 }
 
 /// `POST /v3/tokens`
-pub(crate) async fn add<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn add(api: &Api, request: &Request) -> Result<Response, Error> {
     let mut terms = from_wire::token(&request.object()?)?;
     let token = new_token().map_err(|_| Error::Busy { what: "requests" })?;
     terms.sum = sum_of(&token);
@@ -41,13 +41,13 @@ pub(crate) async fn add<C: ControlPlane>(api: &Api<C>, request: &Request) -> Res
 }
 
 /// `DELETE /v3/tokens/{name}`
-pub(crate) async fn revoke<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn revoke(api: &Api, request: &Request) -> Result<Response, Error> {
     api.submit(request, Command::RevokeToken { name: request.params.name.clone() }).await?;
     Ok(empty())
 }
 
 /// `GET /v3/session`: who asks, and what he may.
-pub(crate) async fn session<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn session(api: &Api, request: &Request) -> Result<Response, Error> {
     let state = api.recent().await?;
     let needs_token = state.has_users() || api.config.first_token.is_some();
     let provider = api.config.login.as_ref().map(|it| it.name.clone());
@@ -55,7 +55,7 @@ pub(crate) async fn session<C: ControlPlane>(api: &Api<C>, request: &Request) ->
 }
 
 /// `POST /v3/session`: has the browser keep a token, out of reach of its pages' scripts.
-pub(crate) async fn begin<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn begin(api: &Api, request: &Request) -> Result<Response, Error> {
     let token = from_wire::session(&request.object()?)?;
     let state = api.state().await?;
     let found = state.token(sum_of(&token)).filter(|it| it.holds(api.control.now())).ok_or(Rejected::NoToken)?;
@@ -72,7 +72,7 @@ pub(super) fn greet(owned: &Arc<Token>, token: &str, for_s: u64, request: &Reque
 }
 
 /// `DELETE /v3/session`: the browser forgets its token. One of a login is good for nothing then, here or `everywhere`.
-pub(crate) async fn end<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn end(api: &Api, request: &Request) -> Result<Response, Error> {
     let everywhere = request.query.flag("everywhere", false)?;
     if request.visitor.has_logged_in() {
         api.submit(request, Command::LogOut { everywhere }).await?;

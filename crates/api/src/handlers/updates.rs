@@ -18,7 +18,7 @@ use wire::{time, to_wire, v2};
 const ATTEMPTS: usize = 5;
 
 /// `POST /v2/apps?force=`
-pub(crate) async fn create<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn create(api: &Api, request: &Request) -> Result<Response, Error> {
     let force = request.query.flag("force", false)?;
     let definition = request.object()?;
     let id = from_wire::app_id(&definition)?;
@@ -49,29 +49,29 @@ pub(crate) async fn create<C: ControlPlane>(api: &Api<C>, request: &Request) -> 
 }
 
 /// `PUT /v2/apps/{id}?force=&partialUpdate=`
-pub(crate) async fn put<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error> {
     let kind = put_kind(request)?;
     change(api, request, vec![Asked::one(request.app()?, request.object()?, kind)]).await
 }
 
 /// `PATCH /v2/apps/{id}?force=`
-pub(crate) async fn patch<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn patch(api: &Api, request: &Request) -> Result<Response, Error> {
     change(api, request, vec![Asked::one(request.app()?, request.object()?, patch_kind(request))]).await
 }
 
 /// `PUT /v2/apps?force=&partialUpdate=`
-pub(crate) async fn put_many<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn put_many(api: &Api, request: &Request) -> Result<Response, Error> {
     let kind = put_kind(request)?;
     change(api, request, many(request, kind)?).await
 }
 
 /// `PATCH /v2/apps?force=`
-pub(crate) async fn patch_many<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn patch_many(api: &Api, request: &Request) -> Result<Response, Error> {
     change(api, request, many(request, patch_kind(request))?).await
 }
 
 /// `POST /v2/apps/{id}/restart?force=`
-pub(crate) async fn restart<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn restart(api: &Api, request: &Request) -> Result<Response, Error> {
     let force = request.query.flag("force", false)?;
     let app = request.app()?;
     app_of(&*api.state().await?, &app)?;
@@ -80,7 +80,7 @@ pub(crate) async fn restart<C: ControlPlane>(api: &Api<C>, request: &Request) ->
 }
 
 /// `DELETE /v2/apps/{id}?force=`; Marathon's default is to force here.
-pub(crate) async fn delete<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn delete(api: &Api, request: &Request) -> Result<Response, Error> {
     let force = request.query.flag("force", true)?;
     let app = request.app()?;
     app_of(&*api.state().await?, &app)?;
@@ -138,7 +138,7 @@ fn put_kind(request: &Request) -> Result<Kind, Error> {
 }
 
 /// Puts all apps in one change, on the versions that were read; repeats where others were faster.
-async fn change<C: ControlPlane>(api: &Api<C>, request: &Request, asked: Vec<Asked>) -> Result<Response, Error> {
+async fn change(api: &Api, request: &Request, asked: Vec<Asked>) -> Result<Response, Error> {
     let force = request.query.flag("force", false)?;
     let names_version = asked.iter().any(Asked::names_version);
     let mut attempt = 0;

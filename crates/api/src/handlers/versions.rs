@@ -5,11 +5,10 @@ use crate::context::Api;
 use crate::error::{Error, Missing};
 use crate::request::Request;
 use axum::response::Response;
-use control::ControlPlane;
 use wire::{time, to_wire, v2};
 
 /// `GET /v2/apps/{id}/versions`: newest first, as clients expect and Marathon does not promise.
-pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let state = api.state().await?;
     let versions = app_of(&state, &id)?.versions.keys().rev().map(|it| time::print(*it));
@@ -17,7 +16,7 @@ pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Re
 }
 
 /// `GET /v2/apps/{id}/versions/{version}`
-pub(crate) async fn get<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let version = parse_version(&request.params.name)?;
     let state = api.state().await?;

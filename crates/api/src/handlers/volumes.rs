@@ -13,7 +13,7 @@ use wire::from_wire::{self, RestoreRequest};
 use wire::{to_wire, v3};
 
 /// `GET /v3/volumes?app=&node=`
-pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
     let path = request.query.first("app").map_or(Ok(PathId::root()), PathId::parse);
     let path = path.map_err(|error| Error::Argument(format!("parameter 'app' is not a valid path: {error}")))?;
     let node = request.query.first("node");
@@ -26,7 +26,7 @@ pub(crate) async fn list<C: ControlPlane>(api: &Api<C>, request: &Request) -> Re
 }
 
 /// `DELETE /v3/volumes/{volume}`
-pub(crate) async fn remove<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Error> {
     let name = &request.params.name;
     let volume = name.parse().map_err(|_| Error::NotFound(Missing::Volume, format!("'{name}' is not a volume id")))?;
     owner(&*api.state().await?, volume)?;
@@ -35,7 +35,7 @@ pub(crate) async fn remove<C: ControlPlane>(api: &Api<C>, request: &Request) -> 
 }
 
 /// `POST /v3/volumes/restore`
-pub(crate) async fn restore<C: ControlPlane>(api: &Api<C>, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn restore(api: &Api, request: &Request) -> Result<Response, Error> {
     let RestoreRequest { volumes, app, replace } = from_wire::volume_restore(&request.object()?)?;
     let state = api.state().await?;
     let mut owners: BTreeSet<AppId> = volumes.iter().map(|it| owner(&state, *it)).collect::<Result<_, _>>()?;

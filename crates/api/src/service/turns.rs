@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep_until};
 /// Whoever comes is let in only behind those who may go already; they take no longer, or have trouble of their own.
 const GRACE: Duration = Duration::from_secs(2);
 
-impl<C: ControlPlane> Api<C> {
+impl Api {
     /// Does what is asked for as soon as nobody holds it, if its client waits for that; in the order in which they came.
     pub(super) async fn dispatch_in_turn<D: Send + Sync + 'static>(
         &self,

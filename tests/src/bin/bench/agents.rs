@@ -1,7 +1,7 @@
 //! Simulated agents: what they are told to run runs at once, and passes all its checks.
 
 use crate::members::Members;
-use agent_core::{self as agent, Dialer, Ended};
+use agent_core::{Dialer, Ended};
 use anyhow::{Context as _, Result, bail};
 use cluster::{CheckResult, Health, InstanceId, NodeDescription, NodeId, PortRange, Readiness, Resources, Timestamp};
 use identity::{Authority, Identity, Role, Stream, Subject};
