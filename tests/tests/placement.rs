@@ -4,7 +4,7 @@
 //! The reference judges each node by itself, by the rules as `docs/marathon.md` and `cluster::Operator` put them in
 //! words, with sums and counts of its own.
 
-use cluster::place::{Room, place};
+use cluster::scheduling::place::{Room, place};
 use cluster::testing;
 use cluster::{
     App, AppId, AppSpec, ClusterId, Command, Constraint, Entry, Expect, Moment, NodeDescription, NodeId, Operator,
@@ -261,7 +261,7 @@ fn check_one_by_one(world: &mut World, id: &AppId, seed: u64) -> u32 {
     placed
 }
 
-fn check_ports(spec: &AppSpec, all: &[Place], placed: &cluster::place::Placed, seed: u64) {
+fn check_ports(spec: &AppSpec, all: &[Place], placed: &cluster::scheduling::place::Placed, seed: u64) {
     let at = all.iter().find(|it| it.node == placed.node).expect("a known node");
     let wanted = spec.run.ports.iter().map(|it| it.host_port).filter(|it| *it != WantedHostPort::None);
     let wanted: Vec<_> = wanted.collect();

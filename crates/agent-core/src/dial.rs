@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 const AGAIN_MS: u64 = 100;
 
 /// The pause after a refusal, which only an operator can end, milliseconds. Less than a leader waits for a life that may
-/// come back ([`cluster::claims`]): of two that were refused for being copies, the one that was there comes first.
+/// come back ([`cluster::liveness::claims`]): of two that were refused for being copies, the one that was there comes first.
 const AFTER_REFUSAL_MS: u64 = 2_000;
 
 /// A session of this length says that what went wrong before is over, milliseconds.

@@ -21,47 +21,23 @@
 //! | `line` | who waits for what others hold |
 //! | [`link`] | the wire between the parts |
 
-mod access;
-mod archive;
-mod audit;
-pub mod backups;
-pub mod routes;
-
-mod bodies;
-mod callbacks;
-mod compress;
-mod connection;
+mod apps;
+mod auth;
 mod context;
-mod dispatch;
-pub mod error;
-mod first_token;
-mod handlers;
-mod history;
+mod delivery;
+mod deployments;
 mod images;
-mod journal;
-mod line;
-pub mod logging;
 pub mod login;
-mod logs;
-mod marks;
-mod openapi;
-pub mod origin;
-pub mod panics;
-mod printed;
-mod problem;
-pub mod readers;
-mod request;
-mod saving;
+mod nodes;
+mod observability;
+pub mod router;
 mod scoped;
-mod service;
-mod stats;
-mod stream;
-mod told;
-pub mod ui;
-pub mod user;
+mod secrets;
+mod servers;
+pub mod shared;
+mod storage;
+pub mod transport;
 
-pub mod metrics;
-mod proxy;
 pub mod server;
 
 #[cfg(any(test, feature = "testing"))]

@@ -3,10 +3,10 @@
 mod crowd;
 mod plain;
 
-use crate::connection::watch::{Answer, Watch, Watched};
-use crate::connection::{Peer, Speaks};
 use crate::context::Api;
-use crate::metrics::HttpMetrics;
+use crate::shared::metrics::HttpMetrics;
+use crate::transport::connection::watch::{Answer, Watch, Watched};
+use crate::transport::connection::{Peer, Speaks};
 use axum::Router;
 use axum::body::Body;
 use axum::response::Response;
@@ -31,7 +31,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-pub use crate::connection::Limits;
+pub use crate::transport::connection::Limits;
 
 /// Who has connected sends his first request within this time.
 const FIRST_REQUEST: Duration = Duration::from_millis(250);

@@ -1,10 +1,11 @@
 //! A control plane in memory: one log, one state, no network and no disk. For tests.
 
 use async_trait::async_trait;
+use cluster::plan;
 use cluster::{
     Agenda, AppSpec, Applied, CheckResult, Clear, ClusterId, Command, Condition, DataSnapshot, Entry, Goal, Health,
     Instance, Moment, NodeDescription, NodeId, PathId, PortRange, Principal, Rejected, Resources, Sealed, Settings,
-    State, Timestamp, plan,
+    State, Timestamp,
 };
 use control::FromMember;
 use control::{

@@ -5,50 +5,34 @@
 //! index and the time.
 
 mod admit;
-mod adopt;
-mod deploy;
+pub(crate) mod deployments;
 mod environments;
 mod execute;
-mod gates;
-mod groups;
-mod handover;
-mod imports;
-mod job_plan;
-mod jobs;
+pub(crate) mod job_runs;
 mod kept;
 mod learn;
 mod locks;
-mod members;
-mod moves;
-mod nodes;
-mod order;
-mod orphans;
-mod pause;
-mod release_jobs;
+pub(crate) mod membership;
 mod report;
 mod run_policies;
 mod secrets;
 mod service_ports;
 mod services;
+pub(crate) mod storage;
 mod tokens;
-mod tree;
-mod undo;
-mod versions;
-mod volume_restore;
-mod volumes;
 
-pub use orphans::MAX_ORPHANS;
+pub use membership::orphans::MAX_ORPHANS;
 
-pub use deploy::{DEADLINE_LABEL, ROLLBACK_LABEL};
-pub use moves::Bond;
-pub use tree::KEPT_TREE_VERSIONS;
-pub use versions::KEPT_VERSIONS;
+pub use deployments::deploy::{DEADLINE_LABEL, ROLLBACK_LABEL};
+pub use deployments::tree::KEPT_TREE_VERSIONS;
+pub use deployments::versions::KEPT_VERSIONS;
+pub use membership::moves::Bond;
 
 use crate::command::{Applied, Command, Entry, Principal, Rejected};
 use crate::event::Event;
-use crate::level::{BLAMELESS, JOB_GATES, TOLD_ONCE};
 use crate::state::State;
-use jobs::Tried;
+use crate::state::level::{BLAMELESS, JOB_GATES, TOLD_ONCE};
+use job_runs::jobs::Tried;
 use model::{
     App, AppId, Cause, ClusterId, Comparison, Condition, Deployment, DeploymentId, EndKind, Failing, Failure, Fallen,
     Goal, Instance, InstanceId, Moment, Node, NodeId, Outcome, PathId, Reservation, Settings, StopReason, Sum,

@@ -6,8 +6,8 @@
 mod databases;
 mod hostnames;
 
-use crate::environments::moved;
 use crate::state::State;
+use crate::state::environments::moved;
 use databases::{Database, Shared};
 use hostnames::Hostnames;
 use model::catalog::{LABEL, NAME_OVERRIDE, dns_label};

@@ -29,49 +29,18 @@
 //! | [`catalog`] | instances to Consul services |
 
 pub mod command;
+pub mod dry_run;
 pub mod event;
+pub mod scheduling;
 
 pub mod apply;
 pub mod state;
-pub mod status;
 
-mod access;
-pub mod adoption;
-pub mod alarms;
-pub mod capacity;
-pub mod claims;
-pub mod comparison;
 pub mod copies;
-mod environments;
-pub mod estate;
-pub mod evacuation;
-pub mod explain;
-mod external;
 pub mod flow;
-pub mod foresight;
-pub mod gain;
-pub mod layers;
-pub mod level;
-pub mod line;
 pub mod liveness;
-mod needed_images;
-mod older;
-pub mod place;
-pub mod plan;
-pub mod rebalancing;
-pub mod rehearsal;
 mod rejected;
-mod release_jobs;
-pub mod relief;
-pub mod remedy;
 pub mod restored;
-pub mod rollback;
-pub mod rollout;
-mod roster;
-mod run_policies;
-pub mod secrets;
-mod services;
-mod volumes;
 mod work;
 
 #[cfg(any(test, feature = "testing"))]
@@ -83,5 +52,5 @@ pub use command::{
 };
 pub use event::Event;
 pub use model::*;
-pub use plan::{Agenda, Plan, plan};
+pub use scheduling::plan::{Agenda, Plan, plan};
 pub use state::{LEAVE_AFTER_LABEL, MIN_LIVE_LABEL, Part, State, Tally};

@@ -10,12 +10,16 @@
 //! detector" (2004), make a measure of that; here it is counted in [`Lapses`]. It says little, too, to a leader that is hardly
 //! in touch with the other members itself: the local health of A. Dadgar et al., "Lifeguard" (2018).
 
-use crate::alarms::Alarms;
+pub mod alarms;
+pub mod claims;
+pub mod estate;
+
 use crate::command::Command;
 use crate::event::Event;
-use crate::level::HOLDS;
 use crate::state::State;
+use crate::state::level::HOLDS;
 use crate::work;
+use alarms::Alarms;
 use model::{Moment, NodeId, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -6,8 +6,8 @@
 //! until somebody decides, and is found as before ([`Gap`]).
 
 use crate::command::{Command, Entry, Principal};
-use crate::level::{JOB_GATES, LEVEL};
 use crate::state::State;
+use crate::state::level::{JOB_GATES, LEVEL};
 use imbl::OrdMap;
 use model::{Comparison, Gap, Member, Timestamp};
 

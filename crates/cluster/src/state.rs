@@ -1,12 +1,28 @@
 //! The cluster's state, and what can be asked of it.
 
+pub(crate) mod access;
+pub mod capacity;
+pub mod comparison;
+pub(crate) mod environments;
+pub(crate) mod external;
+pub mod layers;
+pub mod level;
+pub mod line;
 mod lookups;
+pub(crate) mod needed_images;
+pub(crate) mod older;
+pub(crate) mod release_jobs;
+pub mod rollback;
+pub(crate) mod roster;
+pub(crate) mod run_policies;
+pub mod secrets;
+pub(crate) mod services;
 mod tally;
+pub(crate) mod volumes;
 
-use crate::capacity::Capacity;
-use crate::external::External;
-use crate::services::Services;
 use crate::work;
+use capacity::Capacity;
+use external::External;
 use imbl::{OrdMap, OrdSet, Vector};
 pub(crate) use lookups::Lookups;
 use model::catalog::service_names;
@@ -18,6 +34,7 @@ use model::{
     Timestamp, Token, Trust, Version,
 };
 use serde::{Deserialize, Serialize};
+use services::Services;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

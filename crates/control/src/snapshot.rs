@@ -15,7 +15,7 @@
 //! ```
 //! The sum is that of everything but its own line. Values of secrets are sealed in it, and the keys are not there.
 
-use cluster::level::LEVEL;
+use cluster::state::level::LEVEL;
 use cluster::{State, Timestamp};
 use flate2::Compression;
 use flate2::read::GzDecoder;

@@ -1,10 +1,10 @@
 //! What shells complete: verbs, options, and the names of what there is in the cluster.
 
-use crate::contexts::Contexts;
+use crate::client::contexts::Contexts;
+use crate::client::remote::Request;
+use crate::client::session::Session;
 use crate::error::Result;
-use crate::io::Io;
-use crate::remote::Request;
-use crate::session::Session;
+use crate::output::io::Io;
 use crate::{Color, Global, Output, text};
 use clap::{Arg, Command, ValueHint};
 use clap_complete::engine::{ArgValueCompleter, CompletionCandidate};

@@ -1,10 +1,10 @@
 //! Deployments, watched until they end or until nobody wants to wait any longer.
 
-use crate::appfile::{SCHEDULE, is_job};
+use crate::client::remote::Request;
+use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
+use crate::manifest::appfile::{SCHEDULE, is_job};
 use crate::progress::{Progress, Reasons};
-use crate::remote::Request;
-use crate::session::Session;
 use clap::Args;
 use std::time::Duration;
 use tokio::time::Instant;

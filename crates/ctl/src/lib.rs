@@ -11,28 +11,15 @@
 //! Data goes to stdout, progress and hints to stderr. What a verb needs of the process (streams, terminal, clock,
 //! interruption) comes in by [`Io`], so that tests see exactly what a user sees.
 
-mod appfile;
 mod changes;
+mod client;
 mod complete;
-mod compose;
-mod contexts;
 mod diff;
 pub mod error;
-mod file;
 mod follow;
-mod io;
-mod keeper;
-mod order;
-mod origin;
+mod manifest;
 mod output;
 mod progress;
-mod remote;
-mod session;
-mod sse;
-mod stream;
-mod table;
-mod template;
-mod terminal;
 mod text;
 mod verbs;
 
@@ -44,13 +31,13 @@ use std::pin::Pin;
 use std::time::Duration;
 
 pub use complete::complete;
-pub use io::{Io, Pace, Variables};
 pub use output::Output;
+pub use output::io::{Io, Pace, Variables};
 pub use verbs::Verb;
 pub use wire::time::parse_duration;
 
+use client::session::Session;
 use error::Kind;
-use session::Session;
 
 /// Options of every verb, as typed.
 #[derive(Clone, Debug, clap::Args)]

@@ -1,5 +1,9 @@
 //! The forms in which data is printed: one place decides for all verbs.
 
+pub(crate) mod io;
+pub(crate) mod table;
+pub(crate) mod terminal;
+
 use crate::error::{Error, Kind, Result};
 use clap::builder::{PossibleValue, TypedValueParser};
 use perf::report::Form;

@@ -1,7 +1,7 @@
 //! How far something is, on stderr: drawn over itself on a terminal, otherwise one line per change and, when nothing
 //! changes, a heartbeat.
 
-use crate::session::Session;
+use crate::client::session::Session;
 use crate::text;
 use std::collections::BTreeSet;
 use std::time::Duration;

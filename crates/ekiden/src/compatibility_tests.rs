@@ -41,7 +41,8 @@ fn released_commands_and_flags_are_accepted() {
 
 #[test]
 fn released_routes_exist() {
-    let current: BTreeSet<_> = api::routes::ROUTES.iter().map(|it| format!("{} {}", it.method, it.path)).collect();
+    let current: BTreeSet<_> =
+        api::router::routes::ROUTES.iter().map(|it| format!("{} {}", it.method, it.path)).collect();
     let missing: Vec<_> = released("routes.txt").into_iter().filter(|it| !current.contains(it)).collect();
     assert!(missing.is_empty(), "no longer served: {missing:#?}");
 }

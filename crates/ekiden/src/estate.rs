@@ -6,7 +6,7 @@
 //! place, or Consul too holds the node for dead.
 
 use cluster::State;
-use cluster::estate::{is_left_behind, is_made_up_for, left_behind};
+use cluster::liveness::estate::{is_left_behind, is_made_up_for, left_behind};
 use consul_agent::{Client, Error};
 use control::ControlPlane as _;
 use futures::future::try_join_all;

@@ -1,7 +1,7 @@
 //! Logs of daemons: lines of text or JSON on stderr, at levels that can be changed while they run.
 
 use crate::config::{LogConfig, LogFormat};
-use api::logging::{Level, Logging};
+use api::shared::logging::{Level, Logging};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::io::{self, IsTerminal, Write};

@@ -2,7 +2,7 @@
 //!
 //! A thread that panics leaves things half done, and the others would go on with them: a replica that applied half an
 //! entry, a task of the leader that is missing for ever. A process that ends is started again and reads its log. Requests
-//! are the exception ([`api::panics`]).
+//! are the exception ([`api::transport::panics`]).
 
 use std::panic::{PanicHookInfo, set_hook, take_hook};
 
@@ -11,7 +11,7 @@ pub(crate) fn end_the_process() {
     let print = take_hook();
     set_hook(Box::new(move |panic: &PanicHookInfo<'_>| {
         print(panic);
-        if !api::panics::is_contained() {
+        if !api::transport::panics::is_contained() {
             std::process::abort();
         }
     }));
@@ -59,6 +59,6 @@ mod tests {
             return;
         }
         end_the_process();
-        assert!(api::panics::contain(|| panic!("planted")).is_err());
+        assert!(api::transport::panics::contain(|| panic!("planted")).is_err());
     }
 }

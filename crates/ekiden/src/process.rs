@@ -3,7 +3,7 @@
 use crate::config::{LogConfig, Violations};
 use crate::{files, logs, panics};
 use anyhow::Context;
-use api::logging::Logging;
+use api::shared::logging::Logging;
 use std::future::Future;
 use std::io::Write as _;
 use std::process::ExitCode;

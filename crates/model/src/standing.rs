@@ -1,5 +1,5 @@
 //! How an app has fared: the few marks that are kept of it as things happen, so that its status can say since when it is
-//! as it is, and how often it was restarted. They are read by [`cluster::status`] alone: nothing is decided by them.
+//! as it is, and how often it was restarted. They are read by [`cluster::scheduling::status`] alone: nothing is decided by them.
 
 use super::{EndKind, Instance, Moment, Timestamp};
 use serde::{Deserialize, Serialize};

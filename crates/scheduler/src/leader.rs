@@ -4,7 +4,8 @@
 //! commands it asks for. A new leader starts with nothing but the state.
 
 use cluster::liveness::{Liveness, Sign};
-use cluster::{Agenda, AppId, ClusterId, Command, Event, Member, Moment, NodeId, Settings, State, Timestamp, plan};
+use cluster::plan;
+use cluster::{Agenda, AppId, ClusterId, Command, Event, Member, Moment, NodeId, Settings, State, Timestamp};
 use model::protocol::Pace;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -153,7 +154,7 @@ impl Leader {
     /// monotonic clock's time, `now` the cluster's own.
     pub fn tick(&mut self, state: &State, clock: Timestamp, now: Moment) -> Vec<Ask> {
         let lost = self.liveness.lost(state, clock);
-        let settings = cluster::level::writable_settings(&self.settings, state.level());
+        let settings = cluster::state::level::writable_settings(&self.settings, state.level());
         let command = if state.cluster() == ClusterId::default() {
             Command::Found { cluster: self.beginning.cluster }
         } else if *state.settings() != settings {
@@ -197,7 +198,7 @@ impl Leader {
             }
             _ => return None,
         };
-        (state.level() >= cluster::level::MEMBERS && !news.is_empty()).then_some(news)
+        (state.level() >= cluster::state::level::MEMBERS && !news.is_empty()).then_some(news)
     }
 
     /// Whether [`plan`](Self::plan) has something to think about at `now`.

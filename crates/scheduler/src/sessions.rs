@@ -30,9 +30,9 @@ use node_clock::NodeClock;
 pub use note::News;
 pub use sent::{PART_BYTES, Sent};
 
-use cluster::alarms::Alarms;
-use cluster::claims::Claims;
 use cluster::liveness::Sign;
+use cluster::liveness::alarms::Alarms;
+use cluster::liveness::claims::Claims;
 use cluster::{Command, InstanceId, NodeDescription, NodeId, State, Stranger, Timestamp};
 use model::catalog::Gone;
 use model::protocol::{FromAgent, Observation, Pace, ToAgent};

@@ -1,7 +1,7 @@
 //! `cluster::State` as what is replicated.
 
 use crate::machine::{Machine, Outcome, Payload, Stamp, Unreadable};
-use cluster::level::LEVEL;
+use cluster::state::level::LEVEL;
 use cluster::{
     Applied, Command, Entry, Event, Instance, Moment, Node, PerfReport, Principal, Rejected, Release, Run, State,
 };

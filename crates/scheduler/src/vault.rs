@@ -103,7 +103,8 @@ impl Vault {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cluster::{Agenda, Command, Entry, Expect, Moment, Principal, Resources, Timestamp, plan, testing};
+    use cluster::plan;
+    use cluster::{Agenda, Command, Entry, Expect, Moment, Principal, Resources, Timestamp, testing};
     use identity::{Authority, Role, Subject};
 
     fn member(dir: &std::path::Path) -> Identity {

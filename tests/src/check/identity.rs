@@ -153,7 +153,7 @@ impl Identity {
                 return Err(format!("{node}: container {name} is {container:?}, it is said to be {orphan:?}"));
             }
             let is_booked = container.ports.iter().all(|(port, _)| known.ports.contains_key(port));
-            if runs && !is_booked && state.level() >= cluster::level::FOOTPRINTS {
+            if runs && !is_booked && state.level() >= cluster::state::level::FOOTPRINTS {
                 return Err(format!("{node}: orphan {name} has host ports {:?}, which are free", container.ports));
             }
             if self.doomed.contains(&id) {

@@ -4,9 +4,10 @@
 use super::{Check, Fact, aim, is_checked, is_resident};
 use crate::sim::client::WRONG_PATH;
 use crate::sim::docker::{Daemon, Engine, Phase};
+use cluster::scheduling::explain;
 use cluster::{
     App, AppSpec, Condition, Goal, Health, HealthKind, Instance, Moment, Node, NodeId, NodeStatus, Operator, Protocol,
-    Resources, State, Unreachable, Volume, WantedHostPort, explain,
+    Resources, State, Unreachable, Volume, WantedHostPort,
 };
 
 /// A deployment without progress until its deadline has failed within this, milliseconds.

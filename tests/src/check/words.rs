@@ -2,7 +2,7 @@
 //! and since when is no time to come.
 
 use super::{Check, Fact, is_checked, n_wanted};
-use cluster::status::{self, Word};
+use cluster::scheduling::status::{self, Word};
 use cluster::{App, Condition, Goal, Health, Instance, Moment, State};
 
 /// Compares how apps are with how they are said to be.

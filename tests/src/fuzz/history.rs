@@ -4,12 +4,13 @@
 use crate::check::{Checks, Fact};
 use crate::sim::machine::Taken;
 use api::testing::Fake;
-use cluster::level::LEVEL;
+use cluster::plan;
+use cluster::state::level::LEVEL;
 use cluster::testing::histories::{self, Dice};
 use cluster::{
     Agenda, AppId, Applied, ClusterId, Command, CordonTerms, Entry, EnvironmentTerms, Expect, GroupUpdate, LockTerms,
     Member, Moment, NodeId, Once, Order, PathId, Principal, Quota, Rejected, RunPolicy, Scaling, Sealed, Settings,
-    State, Stranger, Sum, Terms, Timestamp, plan,
+    State, Stranger, Sum, Terms, Timestamp,
 };
 use scheduler::machine::{Machine, Stamp};
 use serde::Serialize;

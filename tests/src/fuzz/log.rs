@@ -1,10 +1,11 @@
 //! What is on a member's disk.
 
 use super::history::restarted;
+use cluster::plan;
 use cluster::testing::histories;
 use cluster::{
     Agenda, AppId, ClusterId, Command, Entry, Expect, Moment, NodeDescription, PortRange, Principal, Resources, State,
-    Timestamp, plan, testing,
+    Timestamp, testing,
 };
 use scheduler::log::{Disk, Log, Memory, Options, Recovered};
 use scheduler::machine::{Machine, Stamp};

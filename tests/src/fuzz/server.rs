@@ -1,7 +1,7 @@
 //! A server in this process, with a control plane in memory and a clock of its own; and what is asked of it.
 
 use super::history::check;
-use api::metrics::HttpMetrics;
+use api::shared::metrics::HttpMetrics;
 use api::testing::Fake;
 use api::{Api, Config};
 use axum::Router;

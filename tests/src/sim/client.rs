@@ -2,7 +2,7 @@
 
 use super::rng::Rng;
 use cluster::apply::{DEADLINE_LABEL, ROLLBACK_LABEL};
-use cluster::level::LEVEL;
+use cluster::state::level::LEVEL;
 use cluster::testing;
 use cluster::{
     App, AppId, AppSpec, CheckPort, Command, Constraint, Expect, GroupUpdate, HealthCheck, HealthKind, KillSelection,

@@ -6,7 +6,7 @@
 use super::life::Life;
 use super::rng::Rng;
 use crate::mutants::Mutant;
-use cluster::level::{LEVEL, MEMBERS};
+use cluster::state::level::{LEVEL, MEMBERS};
 
 /// The shape and the faults of one world. A rate is the mean time between two such faults in milliseconds; 0: never.
 #[derive(Clone, Debug, PartialEq, Eq)]

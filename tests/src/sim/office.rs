@@ -6,7 +6,7 @@ use super::nodes::NodeSeat;
 use super::world::{Event, World};
 use crate::check::{self, Fact, Told, home};
 use crate::mutants::{self, Mutant};
-use cluster::level::LEVEL;
+use cluster::state::level::LEVEL;
 use cluster::{AppId, Applied, ClusterId, Command, Moment, NodeId, Principal, Rejected, Settings, State, Timestamp};
 use model::protocol::Pace;
 use scheduler::leader::{Ask, Beginning, Leader};

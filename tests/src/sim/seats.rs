@@ -8,7 +8,7 @@ use super::office::{Asked, Reading};
 use super::world::{Event, World};
 use crate::check::Fact;
 use crate::mutants::{self, Mutant};
-use cluster::level::LEVEL;
+use cluster::state::level::LEVEL;
 use cluster::{Command, Moment, Principal, State};
 use control::sum_of;
 use scheduler::leader::Leader;

@@ -237,7 +237,7 @@ mod group_deploy_integration_test {
 
     /// The status with which the API answers a refusal.
     fn status(rejected: Rejected) -> u16 {
-        api::error::Error::from(rejected).answer().0.as_u16()
+        api::transport::error::Error::from(rejected).answer().0.as_u16()
     }
 
     /// An app with a health check, of which half may be missing during an update.

@@ -2,7 +2,7 @@
 
 mod constraints_test {
     use crate::world::{World, id, plain, with};
-    use cluster::place::Rules;
+    use cluster::scheduling::place::Rules;
     use serde_json::{Value, json};
 
     /// Nodes, each with its attributes.

@@ -2,7 +2,7 @@
 
 mod scaling_proposition_test {
     use crate::world::{World, app, id, plain, spec, with};
-    use cluster::rollout::{Decision, decide};
+    use cluster::scheduling::rollout::{Decision, decide};
     use cluster::{Command, Expect, Health, InstanceId, KillSelection, Principal, StopReason};
     use serde_json::json;
 

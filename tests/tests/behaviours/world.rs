@@ -1,7 +1,7 @@
 //! The harness: the API over a control plane in memory, whose time and agents are moved by hand.
 
-use api::metrics::HttpMetrics;
 use api::server::{Limits, serve};
+use api::shared::metrics::HttpMetrics;
 use api::testing::Fake;
 use api::{Api, Config};
 use axum::Router;

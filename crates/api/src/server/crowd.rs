@@ -1,6 +1,7 @@
 //! Who is connected, and who has to go where there is no room for another one.
 
-use crate::connection::{Limits, site, watch::Watch};
+use crate::transport::connection::watch::Watch;
+use crate::transport::connection::{Limits, site};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -1,7 +1,8 @@
 //! What somebody is answered who speaks in the clear where TLS is spoken.
 
-use crate::error::Error;
-use crate::{problem, routes};
+use crate::router::routes;
+use crate::transport::error::Error;
+use crate::transport::problem;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, Request, StatusCode, header};

@@ -1,5 +1,15 @@
 //! `/v2/apps`: create, read, change, restart, delete.
 
+pub(crate) mod fields;
+pub(crate) mod groups;
+pub(crate) mod images;
+pub(crate) mod pods;
+pub(crate) mod round_trip;
+pub(crate) mod sample_folder;
+pub(crate) mod samples;
+pub(crate) mod summaries;
+pub(crate) mod tasks;
+
 use super::world::{World, app};
 use cluster::{AppId, AppSpec, Command};
 use serde_json::{Value, json};
@@ -468,7 +478,7 @@ async fn nobody_holds_a_state_while_a_change_is_made() {
 #[tokio::test]
 async fn a_job_is_scaled_to_one_or_none() {
     let world = World::new();
-    let raise = cluster::Command::Raise { level: cluster::level::LEVEL };
+    let raise = cluster::Command::Raise { level: cluster::state::level::LEVEL };
     world.fake.apply(cluster::Principal::Leader, raise).unwrap();
     let job = json!({
         "id": "/tidy", "cpus": 0.1, "mem": 32, "labels": { "EKIDEN_JOB": "true" },

@@ -1,11 +1,11 @@
 //! What is served is what `/v3/openapi.json` describes: a program that knows nothing of Ekiden but that document asks
 //! for everything, rightly and wrongly, and looks at every answer.
 
-use super::logging::Levels;
-use super::served::Served;
+use super::observability::logging::Levels;
+use super::transport::served::Served;
 use super::world::{World, app};
 use crate::Config;
-use crate::routes::ROUTES;
+use crate::router::routes::ROUTES;
 use crate::server::Limits;
 use crate::testing::Fake;
 use serde_json::{Value, json};

@@ -1,5 +1,12 @@
 //! Deployments and the launch queue.
 
+pub(crate) mod archive;
+pub(crate) mod environments;
+pub(crate) mod locks;
+pub(crate) mod ordering;
+pub(crate) mod planning;
+pub(crate) mod waiting;
+
 use super::world::{World, app};
 use serde_json::{Value, json};
 

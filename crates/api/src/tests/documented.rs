@@ -1,6 +1,6 @@
 //! The table of routes in `docs/marathon.md` is the table of routes that is served.
 
-use crate::routes::ROUTES;
+use crate::router::routes::ROUTES;
 use std::collections::BTreeSet;
 use wire::limits::{ITEMS_MAX, LISTS};
 

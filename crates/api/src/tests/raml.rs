@@ -1,7 +1,7 @@
 //! What is printed has the types that Marathon documents: no field of a wrong type, none that it does not know, no
 //! `null`. Every answer that a test gets goes through here.
 
-use crate::routes::{self, Endpoint};
+use crate::router::routes::{self, Endpoint};
 use http::Method;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -172,7 +172,8 @@ pub(super) fn check_answer(line: &str, status: u16, body: &str) {
     if !(200..300).contains(&status) {
         return;
     }
-    let found = crate::request::segments(path).and_then(|it| routes::find(&method.parse::<Method>().unwrap(), &it));
+    let found =
+        crate::transport::request::segments(path).and_then(|it| routes::find(&method.parse::<Method>().unwrap(), &it));
     if let Ok((route, _)) = found
         && let Some(kind) = type_of(route.endpoint)
         && let Err(error) = check(kind, &body, "")

@@ -1,7 +1,7 @@
 //! The routes for volumes and imports.
 
 use super::world::{World, app};
-use cluster::level::LEVEL;
+use cluster::state::level::LEVEL;
 use cluster::{Command, Principal};
 use serde_json::{Value, json};
 

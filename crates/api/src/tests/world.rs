@@ -1,6 +1,6 @@
 //! What the tests share: an API over a fake control plane, and requests in one line.
 
-use crate::metrics::HttpMetrics;
+use crate::shared::metrics::HttpMetrics;
 use crate::testing::Fake;
 use crate::{Api, Config};
 use axum::Router;

@@ -1,9 +1,9 @@
 //! What a change may not do to what is there: paths, volumes, expectations.
 
 use super::Changing;
-use super::deploy::{Target, Targets};
+use super::deployments::deploy::{Target, Targets};
 use crate::command::{Expect, Rejected};
-use crate::external::exclusive;
+use crate::state::external::exclusive;
 use model::{AppId, AppSpec, PathId, Volume};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,11 +1,11 @@
 //! Environments: made, and ended with all that is in them; and where the services are that definitions name.
 
 use super::Changing;
-use super::deploy::{Target, Targets};
+use super::deployments::deploy::{Target, Targets};
 use crate::command::{Order, Rejected};
-use crate::environments::Changed;
 use crate::event::Event;
-use crate::level::{ADDRESSES, PROJECT_PREVIEWS, RESTS};
+use crate::state::environments::Changed;
+use crate::state::level::{ADDRESSES, PROJECT_PREVIEWS, RESTS};
 use model::{
     AppId, ENVIRONMENT_MS_MAX, ENVIRONMENT_NOTICE_MS, ENVIRONMENTS_MAX, Environment, EnvironmentTerms, GroupSpec,
     LockEnd, Moment, PathId, PortRange, PortSpec, Rest, WantedHostPort,

@@ -6,7 +6,7 @@
 use super::Changing;
 use crate::command::{Rejected, Step};
 use crate::event::Event;
-use crate::rollout::{self, Moves, Proof};
+use crate::scheduling::rollout::{self, Moves, Proof};
 use model::{
     App, AppId, AppVersion, Change, Closeness, Condition, Deployment, DeploymentId, FAILURES_KEPT, Goal, Grave, Health,
     Instance, InstanceId, Moment, Node, NodeId, Outcome, Pace, PathId, Protocol, Readiness, Reservation, Since,

@@ -2,7 +2,7 @@
 
 use super::Changing;
 use crate::event::Event;
-use crate::level::NEVER_HEALTHY;
+use crate::state::level::NEVER_HEALTHY;
 use model::{App, Cause, Condition, Instance, InstanceId, Node, NodeId, Reservation, Trouble, Trust, WITNESSES};
 use std::sync::Arc;
 

@@ -4,7 +4,7 @@
 //! what is locked is healed like everything else (`docs/locks.md` has the table of all commands).
 
 use super::Changing;
-use super::deploy::{Target, Targets};
+use super::deployments::deploy::{Target, Targets};
 use crate::command::{Guard, Principal, Rejected};
 use crate::event::Event;
 use model::{

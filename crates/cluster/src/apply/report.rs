@@ -1,6 +1,7 @@
 //! What agents saw: the only writer of an instance's condition, which never goes back.
 
-use super::{Changing, jobs};
+use super::Changing;
+use super::job_runs::jobs;
 use crate::command::Rejected;
 use crate::event::Event;
 use crate::state::State;

@@ -1,7 +1,7 @@
 //! Run policies: set, and held against what is deployed.
 
 use super::Changing;
-use super::deploy::{Target, Targets};
+use super::deployments::deploy::{Target, Targets};
 use crate::command::{Barred, Rejected};
 use crate::event::Event;
 use model::{AppId, PathId, RUN_POLICIES_MAX, RunPolicy, Share};

@@ -1,10 +1,10 @@
 //! Secrets: set, and removed.
 
 use super::Changing;
-use super::deploy::{Target, Targets};
+use super::deployments::deploy::{Target, Targets};
 use crate::command::{Principal, Rejected};
 use crate::event::Event;
-use crate::level::PROJECT_PREVIEWS;
+use crate::state::level::PROJECT_PREVIEWS;
 use model::{AppId, PathId, SEALED_BYTES_MAX, SECRET_VERSIONS_KEPT, SECRETS_MAX, Sealed, Secret, SecretValue, Version};
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Service ports: those that apps leave to the cluster, chosen, kept and counted.
 
 use super::Changing;
-use super::deploy::{Target, Targets};
+use super::deployments::deploy::{Target, Targets};
 use crate::command::Rejected;
 use crate::state::State;
 use imbl::OrdMap;

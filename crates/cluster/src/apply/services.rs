@@ -1,7 +1,7 @@
 //! Apps that would be found under one name in Consul: whoever asks for one would get either.
 
 use super::Changing;
-use super::deploy::{Target, Targets};
+use super::deployments::deploy::{Target, Targets};
 use crate::command::{Rejected, SharedService};
 use model::AppId;
 use model::catalog::service_names;

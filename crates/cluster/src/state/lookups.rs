@@ -1,7 +1,7 @@
 //! What follows from the replicated parts of the state, kept at hand so that nobody has to look through all of it.
 
 use super::State;
-use crate::roster::{Kind, Members, Rosters};
+use crate::state::roster::{Kind, Members, Rosters};
 use crate::work;
 use imbl::{OrdMap, OrdSet};
 use model::{AppId, DeploymentId, Instance, Lock, LockId, Moment, Node, NodeId, PathId, Sum, Version};

@@ -1,6 +1,7 @@
 //! Members compare their states, and who is alone with his is found.
 
 use crate::support::{Cluster, app};
+use cluster::state::level;
 use cluster::*;
 use std::collections::BTreeMap;
 

@@ -2,7 +2,8 @@
 
 use crate::support::{Cluster, app, id, image};
 use cluster::copies::{CopyWish, ReleaseMode, copies};
-use cluster::level::LEVEL;
+use cluster::dry_run::rehearsal;
+use cluster::state::level::LEVEL;
 use cluster::*;
 use serde_json::Value;
 use std::collections::BTreeMap;

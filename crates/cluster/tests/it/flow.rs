@@ -2,7 +2,7 @@
 
 use crate::support::{Cluster, app, image};
 use cluster::flow::{Stage, flow};
-use cluster::level::LEVEL;
+use cluster::state::level::LEVEL;
 use cluster::*;
 
 fn path(text: &str) -> PathId {

@@ -1,7 +1,7 @@
 //! What is written while members are of several versions.
 
 use crate::support::Cluster;
-use cluster::level::LEVEL;
+use cluster::state::level::LEVEL;
 use cluster::*;
 
 #[test]

@@ -2,6 +2,7 @@
 
 use crate::support::*;
 use cluster::OrphanReason::{Forgotten, NodeGone, NodeLost};
+use cluster::scheduling::explain;
 use cluster::*;
 use model::protocol::{Observation, Seen};
 
@@ -67,7 +68,7 @@ fn a_renamed_node_is_the_same_node_with_all_that_is_on_it() {
 
 #[test]
 fn the_agent_of_a_forgotten_node_is_known_to_have_gone() {
-    for level in [1, cluster::level::LEVEL] {
+    for level in [1, cluster::state::level::LEVEL] {
         let mut cluster = Cluster::with_nodes(2);
         let _ = cluster.ask(Command::Raise { level });
         let agent = node("n1", &[]).agent;
@@ -217,16 +218,16 @@ fn what_a_lost_node_left_in_consul_is_nobodys_when_its_instances_are_given_up() 
     };
     let (lost, kept) = (entry(&cluster.state, "n1", "/web"), entry(&cluster.state, "n2", "/web"));
     let awaited = entry(&cluster.state, "n1", "/fixed");
-    let is_left = cluster::estate::is_left_behind;
+    let is_left = cluster::liveness::estate::is_left_behind;
     assert!(!is_left(&cluster.state, &lost), "its agent can delete it");
     cluster.ask(Command::Lose { node: name("n1") }).unwrap();
-    assert!(!cluster::estate::is_made_up_for(&cluster.state, &lost), "one of two serves");
-    let left = cluster::estate::left_behind;
+    assert!(!cluster::liveness::estate::is_made_up_for(&cluster.state, &lost), "one of two serves");
+    let left = cluster::liveness::estate::left_behind;
     let before = left(&cluster.state);
     cluster.settle();
     assert_eq!(left(&cluster.state), [(name("n1"), 1, 0)]);
     assert_ne!(before, left(&cluster.state), "who keeps Consul right looks again");
-    assert!(is_left(&cluster.state, &lost) && cluster::estate::is_made_up_for(&cluster.state, &lost));
+    assert!(is_left(&cluster.state, &lost) && cluster::liveness::estate::is_made_up_for(&cluster.state, &lost));
     assert!(!is_left(&cluster.state, &awaited), "nobody can take its place");
     assert!(!is_left(&cluster.state, &kept));
     cluster.ask(Command::RemoveNode { node: name("n1") }).unwrap();

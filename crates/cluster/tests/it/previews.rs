@@ -1,6 +1,6 @@
 //! Previews of an app with a database: traffic, release commands and secrets.
 
-use crate::release_commands::{JOB, cluster, deploy, exit, images, order, web};
+use crate::job_runs::release_commands::{JOB, cluster, deploy, exit, images, order, web};
 use crate::support::{Cluster, app, id, image};
 use cluster::copies::{CopyWish, ReleaseMode, copies};
 use cluster::*;

@@ -2,7 +2,7 @@
 
 use crate::support::*;
 use agent_core::{Agent, Container, Done, Input, Listed, Listing, Maker, Output, Saved, Settings};
-use cluster::adoption::{Outlook, adoptions, foresee};
+use cluster::dry_run::adoption::{Outlook, adoptions, foresee};
 use cluster::restored::first_entry;
 use cluster::*;
 use model::protocol::{Assignment, Seen};

@@ -1,12 +1,12 @@
 //! What all verbs that change apps share: sending the change, and following its deployment.
 
-use super::status;
+use super::inspect::status;
+use crate::client::remote::Request;
+use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
 use crate::follow::{self, End, Verdict};
 pub(crate) use crate::follow::{Wait, evidence_lines};
-use crate::remote::Request;
-use crate::session::Session;
-use crate::table::Tone;
+use crate::output::table::Tone;
 use crate::text;
 use serde_json::{Value, json};
 use std::time::Duration;

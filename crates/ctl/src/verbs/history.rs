@@ -1,9 +1,9 @@
 //! Versions from before, of apps, groups and pods alike.
 
+use crate::client::remote::Request;
+use crate::client::session::Session;
 use crate::error::Result;
-use crate::remote::Request;
-use crate::session::Session;
-use crate::table::{Cell, Table, Tone};
+use crate::output::table::{Cell, Table, Tone};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 

@@ -1,17 +1,18 @@
 //! Resolves a short app name, such as `web`, within the project of the app file in the current directory.
 
 use super::Verb;
-use super::app::App;
-use super::data::Data;
-use super::delay::Delay;
-use super::deployment::Deployment;
-use super::job::Job;
-use super::task::Task;
-use super::volume::Volume;
+use super::apps::app::App;
+use super::apps::data::Data;
+use super::apps::delay::Delay;
+use super::apps::job::Job;
+use super::apps::task::Task;
+use super::apps::volume::Volume;
+use super::deploying::deployment::Deployment;
+use crate::client::remote::Request;
+use crate::client::session::Session;
 use crate::error::Kind;
-use crate::remote::Request;
-use crate::session::Session;
-use crate::{appfile, file, text};
+use crate::manifest::{appfile, file};
+use crate::text;
 use serde_json::Value;
 
 /// Returns the command with its app id resolved. The id stays as typed if it starts with `/`, if something has exactly

@@ -1,32 +1,18 @@
 //! What a user sees of each verb: stdout, stderr and exit code, whole.
 
-mod app;
+mod apps;
 mod cluster;
 mod contexts;
-mod data;
-mod deployment;
+mod delivery;
+mod deploying;
 mod events;
 mod every_verb;
 mod exit_codes;
 mod fake;
-mod files;
-mod group;
-mod init;
-mod locks;
 mod login;
-mod migrate;
 mod no_effect;
 mod output;
-mod perf;
-mod plan;
-mod pod;
-mod policies;
-mod previews;
-mod queue;
-mod releases;
 mod runbook;
-mod secrets;
 mod short_names;
 mod snapshots;
 mod status;
-mod task;

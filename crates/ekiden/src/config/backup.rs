@@ -1,7 +1,7 @@
 //! When a member saves the cluster by itself, and where.
 
 use super::{Violations, duration};
-use api::backups::Schedule;
+use api::shared::backups::Schedule;
 use serde::Deserialize;
 use std::path::PathBuf;
 use std::time::Duration;

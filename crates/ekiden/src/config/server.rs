@@ -6,8 +6,8 @@ use super::{
 };
 use agent::config::{ConfigError, ConsulArgs};
 use api::Grafana;
-use api::backups::Schedule;
 use api::login::Login;
+use api::shared::backups::Schedule;
 use scheduler::Member;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -308,7 +308,7 @@ pub(super) fn callbacks(places: Vec<String>, violations: &mut Violations) -> Vec
 
 /// Names under which the API is called.
 pub(super) fn hosts(names: Vec<String>, violations: &mut Violations) -> Vec<String> {
-    for name in names.iter().filter(|it| !api::origin::is_host(it)) {
+    for name in names.iter().filter(|it| !api::transport::origin::is_host(it)) {
         let why = format!("`{name}` is no name of a host: write ekiden.example, *.example or ekiden.example:8443");
         violations.add("hosts", why);
     }

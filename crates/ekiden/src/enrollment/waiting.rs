@@ -2,8 +2,8 @@
 
 use crate::config::{ServerConfig, Tls};
 use anyhow::Context;
-use api::metrics::HttpMetrics;
 use api::server::Limits;
+use api::shared::metrics::HttpMetrics;
 use axum::Router;
 use axum::http::{StatusCode, header};
 use axum::routing::get;

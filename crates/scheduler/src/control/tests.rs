@@ -298,7 +298,7 @@ async fn an_agent_that_is_invited_anew_is_heard_by_what_it_got_then_and_by_nothi
     let leader = group.leader(None).await;
     let control = &group.controls[&leader];
     let mut watch = control.inner.replica.watch();
-    let rises = watch.wait_for(|it| it.view.level() == cluster::level::LEVEL);
+    let rises = watch.wait_for(|it| it.view.level() == cluster::state::level::LEVEL);
     tokio::time::timeout(PATIENCE, rises).await.expect("in time").expect("it runs");
     let addresses: Vec<String> = (1..=3).map(|id| control.hub().link_of(id).unwrap()).collect();
     let mut before = Vec::new();

@@ -17,7 +17,7 @@ use identity::{Role, Subject};
 use super::{Hello, Refusal};
 use crate::member::Group;
 
-/// Whether somebody may send raft messages as this member.
+/// Whether somebody may send raft messages member.
 pub(super) fn peer(shown: Option<&Subject>, from: u64) -> Result<(), Refusal> {
     match role(shown) {
         Some(Role::Member(id)) if id == from => Ok(()),

@@ -1,8 +1,8 @@
 //! How an agent is taken in.
 
 use super::{Answer, Asked, Attempt, Effect, Life, LinkId, Phase, Question, Session, Sessions};
-use cluster::claims::Verdict;
 use cluster::liveness::Sign;
+use cluster::liveness::claims::Verdict;
 use cluster::{ClusterId, Command, Node, NodeDescription, State, Timestamp};
 use model::protocol::{FromAgent, PROTOCOL, ToAgent};
 

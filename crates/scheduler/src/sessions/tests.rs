@@ -6,9 +6,10 @@ mod rest;
 
 use super::*;
 use agent_core::{Input, Parts};
+use cluster::plan;
 use cluster::{
     Agenda, ClusterId, End, EndKind, Entry, Evidence, Expect, Health, Moment, NodeCondition, NodeDescription,
-    NodeStatus, PortRange, Principal, Readiness, Resources, plan,
+    NodeStatus, PortRange, Principal, Readiness, Resources,
 };
 use link::{MAX_FRAME_BYTES, encode};
 use model::protocol::{Assignment, PROTOCOL, Seen};
@@ -409,7 +410,7 @@ fn an_agent_that_takes_no_orders_is_not_taken_for_healthy() {
 #[test]
 fn that_a_machines_clock_is_wrong_is_written_once_and_so_is_that_it_is_right_again() {
     let mut desk = Desk::new();
-    desk.apply(Command::Raise { level: cluster::level::CLOCKS });
+    desk.apply(Command::Raise { level: cluster::state::level::CLOCKS });
     let link = desk.joined(1);
     let mut see = |ahead_ms| {
         for _ in 0..5 {
@@ -434,7 +435,9 @@ fn what_orphans_take_is_written_once_all_members_read_it() {
     let footprint = Some(cluster::Footprint::default());
     let (instance, app, node) = (InstanceId::derive(CLUSTER, 900, 0), "/a".to_owned(), "n1".to_owned());
     let stranger = Stranger { instance, app, node, agent: Some(1), running: true, footprint: footprint.clone() };
-    for (level, expect) in [(cluster::level::FOOTPRINTS - 1, None), (cluster::level::FOOTPRINTS, footprint)] {
+    for (level, expect) in
+        [(cluster::state::level::FOOTPRINTS - 1, None), (cluster::state::level::FOOTPRINTS, footprint)]
+    {
         desk.apply(Command::Raise { level });
         desk.say(link, FromAgent::Strangers { strangers: vec![stranger.clone()] });
         desk.answer(&Answer::Done);

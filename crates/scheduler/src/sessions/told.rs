@@ -3,7 +3,7 @@
 use super::{
     Answer, Asked, Attempt, Effect, LinkId, NodeClock, OBEYS_WITHIN_MS, Phase, Question, Report, Sessions, Strangers,
 };
-use cluster::level::{CLOCKS, FOOTPRINTS};
+use cluster::state::level::{CLOCKS, FOOTPRINTS};
 use cluster::{Command, NodeId, NodeStatus, State, Timestamp};
 use model::catalog::MAX_WRITERS;
 use model::protocol::{FromAgent, ToAgent, bound_observations, bound_text};

@@ -3,7 +3,7 @@
 use super::summary::image;
 use super::task::host;
 use crate::{time, v3};
-use cluster::status;
+use cluster::scheduling::status;
 use cluster::{App, Environment, Moment, State, Timestamp};
 use model::catalog;
 

@@ -5,13 +5,14 @@ use super::{app_map, app_status, pod, task_id};
 use crate::v2::DeclinedOfferStep;
 use crate::words::word;
 use crate::{time, v3};
-use cluster::evacuation::{Evacuation, Stay, Why};
-use cluster::explain::Waiting;
-use cluster::remedy::{self, Fix, Remedy};
-use cluster::status::{self, Word};
+use cluster::dry_run::evacuation::{Evacuation, Stay, Why};
+use cluster::dry_run::remedy::{self, Fix, Remedy};
+use cluster::scheduling::explain;
+use cluster::scheduling::explain::Waiting;
+use cluster::scheduling::status::{self, Word};
 use cluster::{
     App, AppVersion, Condition, Constraint, Deployment, Failure, Goal, Health, Instance, InstanceId, Moment, Node,
-    NodeId, NodeStatus, State, StopReason, Trust, explain,
+    NodeId, NodeStatus, State, StopReason, Trust,
 };
 use control::Held;
 use serde_json::{Map, Value};
@@ -55,7 +56,7 @@ pub fn explanation(state: &State, app: &App, now: Moment) -> v3::Explanation {
         nodes: nodes.collect(),
         closest: closest.map(|it| v3::ClosestNode {
             node: it.node,
-            lacks: it.lacks.iter().map(cluster::place::Hurdle::shortfall).collect(),
+            lacks: it.lacks.iter().map(cluster::scheduling::place::Hurdle::shortfall).collect(),
         }),
         suggestions: remedies.iter().map(|it| suggestion(app, it)).collect(),
         evidence: app.last_failure.as_ref().map(|it| evidence(&app.id, it)),

@@ -5,7 +5,7 @@ use crate::diff;
 use crate::time;
 use crate::v3::{FieldChange, Plan, PlannedApp};
 use cluster::AppVersion;
-use cluster::foresight::{Foreseen, Foresight, Warning};
+use cluster::dry_run::foresight::{Foreseen, Foresight, Warning};
 use serde_json::{Map, Value};
 
 /// Prints what was foreseen; what belongs to the request is for others to add.

@@ -3,9 +3,10 @@
 use super::{is_listed, task};
 use crate::v2::{LockingDeployment, Number};
 use crate::{time, v3};
+use cluster::scheduling::explain;
 use cluster::{
     App, AppId, AppVersion, Asker, Cordon, Deployment, DeploymentId, FAILURES_KEPT, Failing, Failure, Lock, Moment,
-    Node, NodeCondition, NodeId, NodeStatus, Outcome, Provenance, Resources, State, Tally, Timestamp, explain,
+    Node, NodeCondition, NodeId, NodeStatus, Outcome, Provenance, Resources, State, Tally, Timestamp,
 };
 use control::Held;
 use model::protocol::task_id;

@@ -3,7 +3,7 @@
 use super::{app, pod};
 use crate::time;
 use crate::v2;
-use cluster::explain::Waiting;
+use cluster::scheduling::explain::Waiting;
 use cluster::{Moment, Node, State, Timestamp};
 
 /// Every reason that Marathon looks at, in its order: clients draw all of them as a table.

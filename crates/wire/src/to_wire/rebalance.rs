@@ -3,8 +3,8 @@
 use super::task_id;
 use crate::v3;
 use cluster::apply::Bond;
-use cluster::gain::Gain;
-use cluster::rebalancing::{Rebalancing, Relocation, Why};
+use cluster::dry_run::rebalancing::{Rebalancing, Relocation, Why};
+use cluster::scheduling::gain::Gain;
 
 /// What moving instances to better nodes would do.
 pub fn rebalance(it: &Rebalancing) -> v3::Rebalance {

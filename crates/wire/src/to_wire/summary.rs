@@ -3,9 +3,10 @@
 use super::task_id;
 use crate::v2::Number;
 use crate::{time, v3};
-use cluster::status::{self, Status};
+use cluster::scheduling::rollout;
+use cluster::scheduling::status::{self, Status};
 use cluster::{
-    App, AppId, Failure, Moment, Policy, Run, RunCause, RunSpec, SCHEDULE_LABEL, State, TIME_ZONE_LABEL, Tally, rollout,
+    App, AppId, Failure, Moment, Policy, Run, RunCause, RunSpec, SCHEDULE_LABEL, State, TIME_ZONE_LABEL, Tally,
 };
 use std::collections::{BTreeMap, BTreeSet};
 

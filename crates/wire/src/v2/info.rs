@@ -127,7 +127,7 @@ pub struct CallbackUrls {
 pub struct LoggerChange {
     /// `off`, `error`, `warn`, `info`, `debug` or `trace`.
     pub level: String,
-    /// A module's path, such as `scheduler` or `api::handlers`; `ROOT` for all that have no level of their own.
+    /// A module's path, such as `scheduler` or `api::transport::handlers`; `ROOT` for all that have no level of their own.
     pub logger: String,
     /// So long, seconds; for good where it is absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]

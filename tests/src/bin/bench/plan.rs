@@ -1,10 +1,11 @@
 //! How fast the core decides: `plan` + `place` + `apply`, on one core, without disk or network.
 
 use crate::report::{Row, Table};
+use cluster::plan;
 use cluster::testing;
 use cluster::{
     Agenda, AppSpec, ClusterId, Command, Constraint, Entry, Expect, Moment, NodeDescription, NodeId, Operator,
-    PortRange, Principal, Resources, Settings, State, Timestamp, plan,
+    PortRange, Principal, Resources, Settings, State, Timestamp,
 };
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

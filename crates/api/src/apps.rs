@@ -1,0 +1,12 @@
+//! Apps, pods, groups and their instances.
+
+pub(crate) mod apps;
+pub(crate) mod explain;
+pub(crate) mod groups;
+pub(crate) mod pods;
+pub(crate) mod queue;
+pub(crate) mod selector;
+pub(crate) mod summaries;
+pub(crate) mod tasks;
+pub(crate) mod updates;
+pub(crate) mod versions;

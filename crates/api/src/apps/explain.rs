@@ -1,0 +1,45 @@
+//! `GET /v3/…/explain`: why an app, a deployment, an instance or a node is as it is, and what would help.
+
+use crate::context::Api;
+use crate::transport::error::{Error, Missing};
+use crate::transport::handlers::ok;
+use crate::transport::request::Request;
+use axum::response::Response;
+use cluster::DeploymentId;
+use control::ControlPlane;
+use wire::to_wire;
+
+/// `GET /v3/apps/{id}/explain`: pods are explained as well. What would help is tried, which may take a while.
+pub(crate) async fn app(api: &Api, request: &Request) -> Result<Response, Error> {
+    let id = request.app()?;
+    let (state, now) = (api.state().await?, api.control.moment());
+    let app = state.live_app(&id).ok_or_else(|| Error::no_app(&id))?;
+    ok(&to_wire::explanation(&state, app, now))
+}
+
+/// `GET /v3/deployments/{deployment}/explain`
+pub(crate) async fn deployment(api: &Api, request: &Request) -> Result<Response, Error> {
+    let name = &request.params.name;
+    let state = api.state().await?;
+    let found = name.parse().ok().and_then(|it: DeploymentId| state.deployment(it));
+    let found =
+        found.ok_or_else(|| Error::NotFound(Missing::Deployment, format!("DeploymentPlan {name} does not exist")))?;
+    ok(&to_wire::deployment_account(&state, found, api.control.moment()))
+}
+
+/// `GET /v3/instances/{instance}/explain`
+pub(crate) async fn instance(api: &Api, request: &Request) -> Result<Response, Error> {
+    let name = &request.params.name;
+    let state = api.state().await?;
+    let id = name.parse().ok().or_else(|| to_wire::parse_task_id(name).ok().map(|it| it.1));
+    let account = id.and_then(|it| to_wire::instance_account(&state, it, api.control.moment()));
+    ok(&account.ok_or_else(|| Error::no_task(name))?)
+}
+
+/// `GET /v3/nodes/{node}/explain`
+pub(crate) async fn node(api: &Api, request: &Request) -> Result<Response, Error> {
+    let id = request.node()?;
+    let state = api.state().await?;
+    let node = state.node(&id).ok_or_else(|| Error::NotFound(Missing::Node, format!("Node '{id}' does not exist")))?;
+    ok(&to_wire::node_account(&state, api.control.held().as_ref(), node, api.control.moment()))
+}

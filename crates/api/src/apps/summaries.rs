@@ -1,0 +1,111 @@
+//! `GET /v3/apps…`: apps and pods in short, and how each is.
+
+use super::selector::Selector;
+use crate::context::Api;
+use crate::transport::error::Error;
+use crate::transport::handlers::ok;
+use crate::transport::request::{Query, Request};
+use crate::transport::stream;
+use axum::response::Response;
+use cluster::scheduling::status::Word;
+use cluster::{App, PathId};
+use control::ControlPlane;
+use std::sync::Arc;
+use wire::to_wire;
+
+/// `GET /v3/apps?kind=&group=&status=&label=&text=`
+pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
+    let filter = Filter::read(&request.query)?;
+    let state = api.state().await?;
+    let now = api.control.moment();
+    let apps: Vec<Arc<App>> = state.apps_in(&filter.group).filter(|it| filter.takes(it)).map(Arc::clone).collect();
+    let parts = [Part::Fixed("{\"apps\":[")].into_iter().chain(apps.into_iter().map(Part::App));
+    let mut is_first = true;
+    let print = move |part, text: &mut Vec<u8>| match part {
+        Part::Fixed(it) => {
+            text.extend_from_slice(it.as_bytes());
+            Ok(())
+        }
+        Part::App(app) => {
+            let summary = to_wire::summary(&state, &app, now, true);
+            if !filter.takes_status(&summary.how.status) {
+                return Ok(());
+            }
+            if !std::mem::take(&mut is_first) {
+                text.push(b',');
+            }
+            serde_json::to_writer(text, &summary)
+        }
+    };
+    Ok(stream::json_of(parts.chain([Part::Fixed("]}")]), print).await)
+}
+
+/// `GET /v3/apps/{id}`
+pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
+    let id = request.app()?;
+    let state = api.state().await?;
+    let app = state.live_app(&id).ok_or_else(|| Error::no_app(&id))?;
+    ok(&to_wire::summary(&state, app, api.control.moment(), false))
+}
+
+/// A part of the list.
+enum Part {
+    Fixed(&'static str),
+    App(Arc<App>),
+}
+
+/// Which apps are asked for.
+struct Filter {
+    /// Whether pods are, and apps are not; absent: both.
+    pods: Option<bool>,
+    group: PathId,
+    statuses: Vec<String>,
+    labels: Selector,
+    text: String,
+}
+
+impl Filter {
+    fn read(query: &Query) -> Result<Self, Error> {
+        let non_empty = |name| query.first(name).filter(|it| !it.is_empty());
+        let pods = match non_empty("kind") {
+            None => None,
+            Some("app") => Some(false),
+            Some("pod") => Some(true),
+            Some(other) => {
+                return Err(Error::Argument(format!("parameter 'kind' must be app or pod, it is '{other}'")));
+            }
+        };
+        let group = non_empty("group").map_or(Ok(PathId::root()), PathId::parse);
+        let group = group.map_err(|error| Error::Argument(format!("parameter 'group' {error}")))?;
+        let statuses = query.all("status").flat_map(|it| it.split(',')).filter(|it| !it.is_empty());
+        let statuses: Vec<String> = statuses.map(str::to_lowercase).collect();
+        if let Some(other) = statuses.iter().find(|it| Word::ALL.iter().all(|word| word.name() != it.as_str())) {
+            let words = Word::ALL.map(Word::name).join(", ");
+            return Err(Error::Argument(format!("parameter 'status' must be one of {words}, it is '{other}'")));
+        }
+        Ok(Self {
+            pods,
+            group,
+            statuses,
+            labels: non_empty("label").map_or(Ok(Selector::default()), Selector::parse)?,
+            text: non_empty("text").unwrap_or_default().to_lowercase(),
+        })
+    }
+
+    /// Whether all but the status is as asked for.
+    fn takes(&self, app: &App) -> bool {
+        let spec = &app.current.spec;
+        let has_text = |it: &str| it.to_lowercase().contains(&self.text);
+        !app.removing
+            && self.pods.is_none_or(|it| it == spec.run.pod.is_some())
+            && self.labels.takes(&spec.policy.labels)
+            && (self.text.is_empty()
+                || has_text(app.id.as_str())
+                || to_wire::image(&spec.run).is_some_and(has_text)
+                || spec.run.cmd.as_deref().is_some_and(has_text))
+    }
+
+    fn takes_status(&self, word: &str) -> bool {
+        self.statuses.is_empty() || self.statuses.iter().any(|it| it == word)
+    }
+}

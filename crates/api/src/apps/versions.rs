@@ -1,0 +1,28 @@
+//! `/v2/apps/{id}/versions`: what an app was before.
+
+use crate::context::Api;
+use crate::transport::error::{Error, Missing};
+use crate::transport::handlers::{app_of, ok, parse_version};
+use crate::transport::request::Request;
+use axum::response::Response;
+use wire::{time, to_wire, v2};
+
+/// `GET /v2/apps/{id}/versions`: newest first, as clients expect and Marathon does not promise.
+pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
+    let id = request.app()?;
+    let state = api.state().await?;
+    let versions = app_of(&state, &id)?.versions.keys().rev().map(|it| time::print(*it));
+    ok(&v2::VersionList { versions: versions.collect() })
+}
+
+/// `GET /v2/apps/{id}/versions/{version}`
+pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
+    let id = request.app()?;
+    let version = parse_version(&request.params.name)?;
+    let state = api.state().await?;
+    let stored = app_of(&state, &id)?.versions.get(&version);
+    let stored = stored.ok_or_else(|| {
+        Error::NotFound(Missing::Version, format!("App '{id}' does not exist in version {}", time::print(version)))
+    })?;
+    ok(&to_wire::app(stored))
+}

@@ -1,0 +1,7 @@
+//! Authentication and authorization: tokens, sessions, single sign-on and the audit log.
+
+pub(crate) mod access;
+pub(crate) mod audit;
+pub(crate) mod first_token;
+pub(crate) mod logins;
+pub(crate) mod tokens;

@@ -1,0 +1,117 @@
+//! The first token of a cluster whose API strangers reach: whoever reads a file on the leader's disk has it.
+
+use crate::context::Api;
+use crate::transport::user::new_token;
+use cluster::{ClusterId, Command, PathId, Principal, Rejected, Role, TokenTerms};
+use control::sum_of;
+use control::{ControlPlane, Freshness, SubmitError};
+use std::fs::{self, OpenOptions};
+use std::io::{self, ErrorKind, Write as _};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+use std::time::Duration;
+
+/// Whose it is.
+const NAME: &str = "admin";
+/// So often is looked whether this member leads, or somebody has a token.
+const LOOK: Duration = Duration::from_millis(200);
+
+impl Api {
+    /// Makes it, once this member leads, unless there is a token by then or none is needed.
+    pub async fn make_first_token(self) {
+        let Some(file) = &self.config.first_token else { return };
+        let mut said = String::new();
+        loop {
+            match self.try_first_token(file).await {
+                Ok(true) => return,
+                Ok(false) => {}
+                Err(why) if why == said => {}
+                Err(why) => {
+                    tracing::warn!(file = %file.display(), "the first token cannot be made yet: {why}");
+                    said = why;
+                }
+            }
+            tokio::time::sleep(LOOK).await;
+        }
+    }
+
+    /// Returns whether there is a token.
+    async fn try_first_token(&self, file: &Path) -> Result<bool, String> {
+        let Ok(state) = self.control.view(Freshness::Local).await else { return Ok(false) };
+        if state.has_users() {
+            return Ok(true);
+        }
+        if !self.control.leadership().leading || state.cluster() == ClusterId::default() {
+            return Ok(false);
+        }
+        drop(state);
+        let token = read_or_make(file).map_err(|error| error.to_string())?;
+        let (name, sum, role, scope) = (NAME.to_owned(), sum_of(&token), Role::Admin, PathId::root());
+        let terms = TokenTerms { name, sum, role, scope, for_ms: None, replaces: false, of_login: false };
+        match self.control.submit(Principal::Leader, Command::AddToken { terms }).await {
+            Ok(_) => {
+                tracing::warn!(
+                    file = %file.display(),
+                    "whoever reaches this API needs a token: that of `{NAME}` stands in the file, and \
+                     `ekiden token create` makes others"
+                );
+                Ok(true)
+            }
+            Err(SubmitError::Rejected(Rejected::NameHasToken { .. })) => Ok(true),
+            Err(error) => Err(error.to_string()),
+        }
+    }
+}
+
+/// What stands in the file; a new token, where it is not there.
+fn read_or_make(file: &Path) -> io::Result<String> {
+    match fs::read_to_string(file) {
+        Ok(text) if text.trim().is_empty() => Err(io::Error::new(ErrorKind::InvalidData, "it is empty")),
+        Ok(text) => Ok(text.trim().to_owned()),
+        Err(err) if err.kind() == ErrorKind::NotFound => {
+            let token = new_token()?;
+            let mut new = OpenOptions::new().write(true).create_new(true).mode(0o600).open(file)?;
+            new.write_all(format!("{token}\n").as_bytes())?;
+            new.sync_all()?;
+            Ok(token)
+        }
+        Err(err) => Err(err),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::context::Config;
+    use crate::shared::metrics::HttpMetrics;
+    use crate::testing::Fake;
+    use std::os::unix::fs::PermissionsExt;
+    use tokio_util::sync::CancellationToken;
+
+    #[tokio::test]
+    async fn it_stands_in_a_file_that_its_owner_alone_reads() {
+        let dir = std::env::temp_dir().join(new_token().unwrap());
+        fs::create_dir(&dir).unwrap();
+        let file = dir.join("admin-token");
+        let make = async |fake: &Fake| {
+            let config = Config { first_token: Some(file.clone()), ..Config::default() };
+            let metrics = HttpMetrics::register(&prometheus::Registry::new()).unwrap();
+            Api::new(fake.clone(), config, metrics, CancellationToken::new()).make_first_token().await;
+            fake.state()
+        };
+        let fake = Fake::new();
+        let state = make(&fake).await;
+        let token = fs::read_to_string(&file).unwrap();
+        assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
+        assert_eq!(state.token(sum_of(token.trim())).map(|it| (&*it.name, it.role)), Some(("admin", Role::Admin)));
+        // Once there is one, nothing is made.
+        assert_eq!(make(&fake).await.tokens().count(), 1);
+
+        // What the operator has put there counts.
+        fs::write(&file, "chosen\n").unwrap();
+        assert!(make(&Fake::new()).await.token(sum_of("chosen")).is_some());
+        fs::write(&file, "\n").unwrap();
+        assert!(read_or_make(&file).is_err());
+        fs::remove_dir_all(&dir).unwrap();
+    }
+}

@@ -1,0 +1,5 @@
+//! Releases, environments and performance reports.
+
+pub(crate) mod environments;
+pub(crate) mod perf;
+pub(crate) mod releases;

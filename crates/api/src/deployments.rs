@@ -1,0 +1,7 @@
+//! Deployments, dry runs and locks.
+
+pub(crate) mod deploy;
+pub(crate) mod deployments;
+pub(crate) mod history;
+pub(crate) mod locks;
+pub(crate) mod plan;

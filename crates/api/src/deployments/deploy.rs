@@ -1,0 +1,250 @@
+//! `POST /v3/deploy`: apps as a CI changes them, whole or in part, in one deployment that is carried out once.
+
+use crate::apps::updates::{Asked, Kind, define_all};
+use crate::context::Api;
+use crate::transport::error::{Error, Missing, json};
+use crate::transport::handlers::{add_deployment, add_location_of, add_warnings, with_shared_services};
+use crate::transport::request::Request;
+use axum::response::Response;
+use cluster::{AppId, Command, DeploymentId, Once, Order, Rejected, State, Sum, Terms, Version};
+use control::{ControlPlane, SubmitError};
+use http::{HeaderValue, StatusCode, header};
+use serde_json::{Map, Value};
+use sha2::{Digest, Sha256};
+use wire::from_wire::{self, Merge, Warning, Wish, Wishes};
+use wire::{time, to_wire, v3};
+
+/// The name that a client gives its request: draft-ietf-httpapi-idempotency-key-header.
+const KEY: &str = "idempotency-key";
+/// Says that the request had been carried out before.
+const REPLAYED: &str = "idempotency-replayed";
+/// A name has at most so many characters.
+const KEY_MAX: usize = 255;
+
+/// How often a patch is made anew on what others have made of the app meanwhile.
+const ATTEMPTS: usize = 5;
+
+/// `POST /v3/deploy?strict=`
+pub(crate) async fn deploy(api: &Api, request: &Request) -> Result<Response, Error> {
+    let body = request.object()?;
+    let wanted = Wanted::read(&body)?;
+    let asked = &wanted.asked[..];
+    let expected = expected(request, asked.len())?;
+    let once = once(request, &body)?;
+    let mut attempt = 0;
+    loop {
+        attempt += 1;
+        let state = api.state().await?;
+        if let Some(before) = once.and_then(|it| state.answered(it)) {
+            // What the request was made for may be otherwise by now: it was carried out all the same.
+            if once.is_some_and(|it| it.body != before.once.body) {
+                return Err(Rejected::KeyTaken { deployment: before.deployment }.into());
+            }
+            return answer(api, request, &state, &Deployed::again(before.deployment, asked));
+        }
+        if let (Some(expected), [one]) = (expected, asked) {
+            check(&state, &one.id, expected)?;
+        }
+        let (mut order, warnings) = wanted.order(&state)?;
+        drop(state);
+        wanted.look_up(api, request, &mut order).await;
+        request.check_strict(&warnings)?;
+        if wanted.plan.as_ref().is_some_and(|it| *it != token(&order)) {
+            return Err(Error::StalePlan);
+        }
+        if request.query.first("waitForLock").is_some() {
+            order.terms.provenance.waited_ms = request.begun.elapsed().as_millis() as u64;
+        }
+        let order = Order { once, ..order };
+        let applied =
+            match api.submit(request, Command::Deploy { order: Box::new(order) }).await {
+                // Others were faster: what comes of a patch is another definition now.
+                Err(SubmitError::Rejected(
+                    Rejected::Changed { .. } | Rejected::Exists { .. } | Rejected::NoApp { .. },
+                )) if attempt < ATTEMPTS => continue,
+                outcome => outcome?,
+            };
+        let deployment = applied.deployment.ok_or(Rejected::Nothing)?;
+        let warnings = with_shared_services([warnings, request.unpinned.take_warnings()].concat(), &applied);
+        let deployed = Deployed { deployment, asked, warnings, is_repeated: applied.repeated };
+        return answer(api, request, &*api.state().await?, &deployed);
+    }
+}
+
+/// What a request asks for, to be done or to be planned.
+pub(crate) struct Wanted {
+    asked: Vec<Asked>,
+    force: bool,
+    terms: Terms,
+    /// What their images' names stand for is looked up again.
+    refresh: bool,
+    /// It is to be what was planned under this name.
+    plan: Option<String>,
+    warnings: Vec<Warning>,
+}
+
+impl Wanted {
+    pub(crate) fn read(body: &Map<String, Value>) -> Result<Self, Error> {
+        let (Wishes { apps, force, terms, refresh, plan }, warnings) = from_wire::order(body)?;
+        let asked = apps.into_iter().enumerate().map(|(n, (id, wish))| asked(n, id, wish)).collect();
+        Ok(Self { asked, force, terms, refresh, plan, warnings })
+    }
+
+    /// The order that it comes to on what is there, and what is odd about it.
+    pub(crate) fn order(&self, state: &State) -> Result<(Order, Vec<Warning>), Error> {
+        let (defined, warned) = define_all(state, &self.asked)?;
+        let apps = defined.into_iter().map(|it| (it.spec, it.expect)).collect();
+        let warnings = self.warnings.iter().cloned().chain(warned).collect();
+        Ok((Order { apps, force: self.force, once: None, terms: self.terms.clone() }, warnings))
+    }
+}
+
+impl Wanted {
+    /// Looks up what images are new, or all: it is part of what is planned, and done.
+    pub(crate) async fn look_up(&self, api: &Api, request: &Request, order: &mut Order) {
+        let mut specs: Vec<_> = order.apps.iter_mut().map(|it| &mut it.0).collect();
+        api.images.look_up(&api.control, &mut specs, self.refresh, &request.unpinned).await;
+    }
+}
+
+/// Names what an order makes of which versions: as long as it is the same, so is what was planned.
+pub(crate) fn token(order: &Order) -> String {
+    // These types are in the log in the same form.
+    let content = rmp_serde::to_vec(&order.apps).unwrap_or_default();
+    let Sum(first, last) = sum(Sha256::new().chain_update(content));
+    format!("{first:016x}{last:016x}")
+}
+
+/// An order that was taken.
+pub(crate) struct Deployed<'a> {
+    pub(crate) deployment: DeploymentId,
+    pub(crate) asked: &'a [Asked],
+    pub(crate) warnings: Vec<Warning>,
+    /// It was taken before, when it came for the first time.
+    pub(crate) is_repeated: bool,
+}
+
+impl<'a> Deployed<'a> {
+    fn again(deployment: DeploymentId, asked: &'a [Asked]) -> Self {
+        Self { deployment, asked, warnings: Vec::new(), is_repeated: true }
+    }
+}
+
+/// Answers with the deployment of an order.
+pub(crate) fn answer(api: &Api, request: &Request, state: &State, deployed: &Deployed<'_>) -> Result<Response, Error> {
+    let id = deployed.deployment;
+    let Some(deployment) = state.deployment(id) else {
+        let message = format!("deployment {id}, which carried this request out, is not remembered any more");
+        return Err(Error::NotFound(Missing::Deployment, message));
+    };
+    let unchanged = deployed.asked.iter().filter(|it| !deployment.changes.contains_key(&it.id));
+    let warnings = deployed.warnings.iter();
+    let body = v3::Deployed {
+        deployment: to_wire::deployment_report(state, deployment, api.control.moment()),
+        unchanged: unchanged.map(|it| it.id.to_string()).collect(),
+        warnings: warnings.map(|it| v3::Violation { path: it.path.clone(), message: it.message.clone() }).collect(),
+    };
+    let mut response = json(StatusCode::ACCEPTED, &body);
+    add_deployment(&mut response, &id.to_string());
+    add_location_of(&mut response, request, &format!("/v3/deployments/{id}"));
+    add_warnings(&mut response, &deployed.warnings);
+    if deployed.is_repeated {
+        response.headers_mut().insert(REPLAYED, HeaderValue::from_static("true"));
+    }
+    Ok(response)
+}
+
+/// What is asked of an app, for [`define_all`].
+fn asked(n: usize, id: AppId, wish: Wish) -> Asked {
+    let place = format!("/apps({n})");
+    match wish {
+        Wish::Whole(update) => Asked { id, update, kind: Kind::Replace, place },
+        Wish::Patch(update) => Asked { id, update, kind: Kind::Patch(Merge::NullUnsets), place },
+    }
+}
+
+/// The version that the one app of a request must have, by its header `If-Match`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Expected {
+    /// Any: it must be there.
+    Any,
+    Version(Version),
+}
+
+fn expected(request: &Request, n_apps: usize) -> Result<Option<Expected>, Error> {
+    let Some(value) = request.headers.get(header::IF_MATCH) else { return Ok(None) };
+    let text = value.to_str().unwrap_or_default().trim();
+    let text = text.strip_prefix("W/").unwrap_or(text).trim_matches('"');
+    if n_apps != 1 {
+        let why = "If-Match is for one app: name the 'version' of each beside its id where there are several";
+        return Err(Error::Argument(why.to_owned()));
+    }
+    if text == "*" {
+        return Ok(Some(Expected::Any));
+    }
+    let version = time::parse(text).ok_or_else(|| {
+        let text = text.escape_debug();
+        Error::Argument(format!(
+            "If-Match must be an app's version, such as \"2026-11-21T08:00:00.000Z\"; it is '{text}'"
+        ))
+    })?;
+    Ok(Some(Expected::Version(version)))
+}
+
+fn check(state: &State, id: &AppId, expected: Expected) -> Result<(), Error> {
+    let there = state.live_app(id).ok_or_else(|| Error::no_app(id))?.current.version;
+    match expected {
+        Expected::Version(version) if version != there => {
+            Err(Error::Stale { app: id.clone(), version: time::print(there) })
+        }
+        Expected::Any | Expected::Version(_) => Ok(()),
+    }
+}
+
+/// By what a request is known when it comes again, if its client gave it a name.
+fn once(request: &Request, body: &Map<String, Value>) -> Result<Option<Once>, Error> {
+    let Some(value) = request.headers.get(KEY) else { return Ok(None) };
+    let text = value.to_str().unwrap_or_default().trim();
+    let key = text.strip_prefix('"').and_then(|it| it.strip_suffix('"')).unwrap_or(text);
+    if key.is_empty() || key.len() > KEY_MAX {
+        let why =
+            format!("Idempotency-Key must be a text of 1 to {KEY_MAX} visible characters that no other request has");
+        return Err(Error::Argument(why));
+    }
+    let mut content = Sha256::new();
+    digest(&mut content, body);
+    Ok(Some(Once { key: sum(Sha256::new().chain_update(key)), body: sum(content) }))
+}
+
+fn sum(of: Sha256) -> Sum {
+    let sum = of.finalize();
+    let half = |at: usize| sum[at..at + 8].iter().fold(0, |number, it| number << 8 | u64::from(*it));
+    Sum(half(0), half(8))
+}
+
+/// Takes in an object in one form, whatever the order and the spaces in which it came.
+fn digest(into: &mut Sha256, object: &Map<String, Value>) {
+    let mut fields: Vec<_> = object.iter().collect();
+    fields.sort_by_key(|(name, _)| *name);
+    into.update("{");
+    for (name, value) in fields {
+        digest_value(into, &Value::String(name.clone()));
+        digest_value(into, value);
+    }
+    into.update("}");
+}
+
+fn digest_value(into: &mut Sha256, value: &Value) {
+    match value {
+        Value::Object(fields) => digest(into, fields),
+        Value::Array(items) => {
+            into.update("[");
+            for item in items {
+                digest_value(into, item);
+            }
+            into.update("]");
+        }
+        // Texts with their quotes: none can be taken for something else.
+        plain => into.update(format!("{plain},")),
+    }
+}

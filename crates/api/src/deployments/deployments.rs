@@ -1,0 +1,248 @@
+//! Deployments: those under way (`/v2`), and all that are remembered, with what can be done with them (`/v3`).
+
+use crate::context::Api;
+use crate::transport::error::{Error, Missing, json};
+use crate::transport::handlers::{add_deployment, add_location_of, deployment_result, ok, streamed};
+use crate::transport::request::Request;
+use axum::body::Body;
+use axum::response::Response;
+use bytes::Bytes;
+use cluster::{Command, Deployment, DeploymentId, Outcome, Rejected, State};
+use control::{ControlPlane, SubmitError};
+use futures::stream;
+use http::{HeaderValue, StatusCode, header};
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+use wire::from_wire;
+use wire::{time, to_wire, v3};
+
+/// So many older ones are listed at once, and at most.
+const LISTED: usize = 100;
+const LISTED_MAX: usize = 1_000;
+/// Nobody waits longer for a deployment's end.
+const WAIT_MAX: Duration = Duration::from_hours(1);
+/// A deployment that was just accepted is known here after so long, or its leader is asked.
+const HEARD_WITHIN: Duration = Duration::from_secs(1);
+/// How often this member looks whether a deployment has ended: no event tells what its instances left behind.
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// What instances of a deployment that failed left behind is waited for so long: agents have it moments after their end.
+const EVIDENCE_WITHIN: Duration = Duration::from_secs(5);
+/// A client that waits gets a sign of life so often, for the network between: an empty line before the JSON.
+const SIGN_EVERY: Duration = Duration::from_secs(10);
+
+/// `GET /v2/deployments`
+pub(crate) async fn list(api: &Api) -> Result<Response, Error> {
+    let state = api.state().await?;
+    let active = state.deployments().filter(|it| it.is_active()).map(|it| to_wire::deployment(&state, it));
+    ok(&active.collect::<Vec<_>>())
+}
+
+/// `DELETE /v2/deployments/{deployment}?force=`: without force a new deployment reverts its changes; with force it
+/// ends where it stands.
+pub(crate) async fn cancel(api: &Api, request: &Request) -> Result<Response, Error> {
+    let deployment = id(request)?;
+    if request.query.flag("force", false)? {
+        api.submit(request, Command::Cancel { deployment }).await?;
+        let mut response = Response::new(Body::empty());
+        *response.status_mut() = StatusCode::ACCEPTED;
+        return Ok(response);
+    }
+    let applied = api.submit(request, Command::RollBack { deployment }).await?;
+    Ok(deployment_result(StatusCode::OK, &applied))
+}
+
+/// `GET /v3/deployments?before=&limit=&app=`: all that the state remembers; or some that are older, also from this member's
+/// disk.
+pub(crate) async fn history(api: &Api, request: &Request) -> Result<Response, Error> {
+    let app = request.query.first("app").filter(|it| !it.is_empty()).map(str::to_owned);
+    let is_of = move |it: &v3::Deployment| app.as_ref().is_none_or(|app| it.changes.iter().any(|it| it.app == *app));
+    let before = request.query.first("before").map(crate::transport::handlers::parse_version).transpose()?;
+    let limit = match request.query.first("limit").map(str::parse::<usize>) {
+        None => LISTED,
+        Some(Ok(limit @ 1..=LISTED_MAX)) => limit,
+        Some(_) => return Err(Error::Argument(format!("parameter 'limit' must be a number from 1 to {LISTED_MAX}"))),
+    };
+    let state = api.state().await?;
+    let now = api.control.moment();
+    let there = state.deployments().filter(|it| before.is_none_or(|before| it.version < before));
+    let mut deployments: Vec<_> =
+        there.map(|it| to_wire::deployment_report(&state, it, now)).filter(|it| is_of(it)).collect();
+    if let Some(before) = before {
+        let known: BTreeSet<String> = state.deployments().map(|it| it.id.to_string()).collect();
+        if let Some(archive) = api.archive.clone().filter(|_| deployments.len() < limit) {
+            let text = time::print(before);
+            let is_new = move |it: &v3::Deployment| !known.contains(&it.id) && is_of(it);
+            // Few at once: it reads much.
+            let _permit = api.long_work.acquire().await;
+            let older = tokio::task::spawn_blocking(move || archive.before(&text, limit, is_new)).await;
+            deployments.extend(older.unwrap_or_default());
+        }
+        deployments.sort_by(|a, b| a.version.cmp(&b.version));
+        deployments.drain(..deployments.len().saturating_sub(limit));
+    }
+    ok(&v3::DeploymentList { deployments })
+}
+
+/// `GET /v3/deployments/{deployment}?wait=`
+pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
+    let id = id(request)?;
+    let Some(text) = request.query.first("wait") else {
+        let state = api.state().await?;
+        return match report(api, &state, id) {
+            Err(error) => ok(&of_old(api, id).await.ok_or(error)?),
+            there => ok(&there?),
+        };
+    };
+    let wait = from_wire::seconds(text).map(Duration::from_secs).filter(|it| *it <= WAIT_MAX).ok_or_else(|| {
+        Error::Argument(format!("parameter 'wait' must be a time such as 30s or 10m, at most 1h; it is '{text}'"))
+    })?;
+    if !is_heard_of(api, id).await? {
+        // By the leader, if there is such a one; this member is behind.
+        find(&*api.state().await?, id)?;
+    }
+    let until = Instant::now() + wait;
+    if let Some(state) = told(api, id, until.min(Instant::now() + SIGN_EVERY)).await {
+        return ok(&report(api, &state, id)?);
+    }
+    Ok(waiting(api.clone(), id, until))
+}
+
+/// A deployment that the state does not remember.
+async fn of_old(api: &Api, id: DeploymentId) -> Option<v3::Deployment> {
+    let archive = api.archive.clone()?;
+    let _permit = api.long_work.acquire().await;
+    tokio::task::spawn_blocking(move || archive.find(id)).await.ok()?
+}
+
+/// `POST /v3/deployments/{deployment}/pause`
+pub(crate) async fn pause(api: &Api, request: &Request) -> Result<Response, Error> {
+    change(api, request, |deployment| Command::Pause { deployment }).await
+}
+
+/// `POST /v3/deployments/{deployment}/continue`
+pub(crate) async fn go_on(api: &Api, request: &Request) -> Result<Response, Error> {
+    change(api, request, |deployment| Command::Continue { deployment }).await
+}
+
+/// `POST /v3/deployments/{deployment}/cancel`
+pub(crate) async fn end(api: &Api, request: &Request) -> Result<Response, Error> {
+    change(api, request, |deployment| Command::Cancel { deployment }).await
+}
+
+/// `POST /v3/deployments/{deployment}/rollback`: answers with the deployment that takes this one back.
+pub(crate) async fn roll_back(api: &Api, request: &Request) -> Result<Response, Error> {
+    change(api, request, |deployment| Command::RollBack { deployment }).await
+}
+
+/// Does something with a deployment that is under way, and answers with what it is then, or with the one that does it.
+async fn change(
+    api: &Api,
+    request: &Request,
+    command: impl FnOnce(DeploymentId) -> Command,
+) -> Result<Response, Error> {
+    let id = id(request)?;
+    let applied = match api.submit(request, command(id)).await {
+        Err(SubmitError::Rejected(Rejected::NoDeployment { .. })) => {
+            let state = api.state().await?;
+            return Err(Error::Ended { deployment: id, how: to_wire::status(find(&state, id)?) });
+        }
+        outcome => outcome?,
+    };
+    let state = api.state().await?;
+    let Some(by) = applied.deployment else { return ok(&report(api, &state, id)?) };
+    let mut response = json(StatusCode::ACCEPTED, &report(api, &state, by)?);
+    add_deployment(&mut response, &by.to_string());
+    add_location_of(&mut response, request, &format!("/v3/deployments/{by}"));
+    Ok(response)
+}
+
+/// A name that is none of ours is the name of nothing that exists.
+pub(crate) fn id(request: &Request) -> Result<DeploymentId, Error> {
+    request.params.name.parse().map_err(|_| unknown(&request.params.name))
+}
+
+fn unknown(name: &str) -> Error {
+    Error::NotFound(Missing::Deployment, format!("DeploymentPlan {name} does not exist"))
+}
+
+pub(crate) fn find(state: &State, id: DeploymentId) -> Result<&Arc<Deployment>, Error> {
+    state.deployment(id).ok_or_else(|| unknown(&id.to_string()))
+}
+
+pub(crate) fn report(api: &Api, state: &State, id: DeploymentId) -> Result<v3::Deployment, Error> {
+    Ok(to_wire::deployment_report(state, find(state, id)?, api.control.moment()))
+}
+
+/// Whether this member knows a deployment, or does in a moment.
+pub(crate) async fn is_heard_of(api: &Api, id: DeploymentId) -> Result<bool, Error> {
+    let until = Instant::now() + HEARD_WITHIN;
+    while api.recent().await?.deployment(id).is_none() {
+        if Instant::now() >= until {
+            return Ok(false);
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+    Ok(true)
+}
+
+/// The state in which a deployment has ended, and all is known that can be; none if that is not so till then.
+///
+/// This member looks at what it has itself: an end is an end, whoever leads, so that a change of the leader disturbs
+/// nobody who waits.
+pub(crate) async fn told(api: &Api, id: DeploymentId, until: Instant) -> Option<Arc<State>> {
+    let mut ended_at = None;
+    loop {
+        // A member that cannot say what it has has stopped.
+        let state = api.recent().await.ok()?;
+        let Some(deployment) = state.deployment(id) else { return Some(state) };
+        let now = Instant::now();
+        if !deployment.is_active() {
+            let patience = *ended_at.get_or_insert(now) + EVIDENCE_WITHIN;
+            if !lacks_evidence(&state, deployment) || now >= patience {
+                return Some(state);
+            }
+        } else if now >= until {
+            return None;
+        }
+        tokio::select! {
+            () = api.shutdown.cancelled() => return None,
+            () = tokio::time::sleep(LOOK_EVERY) => {}
+        }
+    }
+}
+
+/// Whether it failed, and what one of its instances left behind may still come.
+fn lacks_evidence(state: &State, deployment: &Deployment) -> bool {
+    let is_there = || deployment.failures.values().any(|it| it.evidence.is_some());
+    let may_come = || {
+        let changed = deployment.changes.keys().filter_map(|it| state.app(it));
+        !deployment.failures.is_empty()
+            || changed.flat_map(|it| state.instances_of(it)).any(|it| deployment.lacks_evidence_of(it))
+    };
+    matches!(deployment.outcome, Some(Outcome::Failed { .. })) && !is_there() && may_come()
+}
+
+/// An answer that begins at once and ends with the deployment, when that has ended or the time is over.
+fn waiting(api: Api, id: DeploymentId, until: Instant) -> Response {
+    let body = stream::unfold(Some(api), move |api| async move {
+        let api = api?;
+        let now = Instant::now();
+        let state = told(&api, id, until.min(now + SIGN_EVERY)).await;
+        if state.is_none() && Instant::now() < until && !api.shutdown.is_cancelled() {
+            return Some((Ok::<_, Infallible>(Bytes::from_static(b"\n")), Some(api)));
+        }
+        let state = match state {
+            Some(state) => state,
+            None => api.recent().await.ok()?,
+        };
+        let text = serde_json::to_vec(&report(&api, &state, id).ok()?).ok()?;
+        Some((Ok(text.into()), None))
+    });
+    let mut response = streamed("application/json", body);
+    // Packed, the signs of life would be kept back.
+    response.headers_mut().insert(header::CONTENT_ENCODING, HeaderValue::from_static("identity"));
+    response
+}

@@ -1,0 +1,52 @@
+//! `POST /v3/plan`: what `POST /v3/deploy` with the same body would do.
+
+use super::deploy::Wanted;
+use crate::context::Api;
+use crate::transport::error::Error;
+use crate::transport::handlers::ok;
+use crate::transport::problem;
+use crate::transport::request::Request;
+use axum::response::Response;
+use cluster::dry_run::foresight::foresee;
+use cluster::{AppId, Command, Order, Principal, Rejected, State};
+use control::ControlPlane;
+use wire::{to_wire, v3};
+
+/// `POST /v3/plan?strict=`: nothing is changed. To foresee a large change takes a while.
+pub(crate) async fn plan(api: &Api, request: &Request) -> Result<Response, Error> {
+    let wanted = Wanted::read(&request.object()?)?;
+    let state = api.state().await?;
+    let (mut order, mut warnings) = wanted.order(&state)?;
+    wanted.look_up(api, request, &mut order).await;
+    warnings.extend(request.unpinned.take_warnings());
+    request.check_strict(&warnings)?;
+    let token = super::deploy::token(&order);
+    let asked: Vec<String> = order.apps.iter().map(|(spec, _)| spec.id.to_string()).collect();
+    let now = api.control.moment();
+    let ask = |principal, order| foresee(&state, principal, Command::Deploy { order: Box::new(order) }, now);
+    let (seen, refused) = match ask(request.principal(), order.clone()) {
+        // Who only wants to know is not in anybody's way: it is told as if nobody held it.
+        Err(why @ (Rejected::Locked { .. } | Rejected::Guarded(_) | Rejected::TooManyDeployments { .. })) => {
+            (ask(Principal::Leader, Order { force: true, ..order })?, Some(problem::problem(&why.into())))
+        }
+        seen => (seen?, None),
+    };
+    let plan = to_wire::foresight(&seen);
+    let unchanged: Vec<String> = asked.into_iter().filter(|id| plan.apps.iter().all(|it| it.id != *id)).collect();
+    let warnings = warnings.iter().map(|it| v3::Violation { path: it.path.clone(), message: it.message.clone() });
+    let warnings = warnings.chain(unchanged.iter().flat_map(|it| outdated(&state, it))).collect();
+    ok(&v3::Plan { token, unchanged, refused, warnings, ..plan })
+}
+
+/// The secrets of which an app goes on with an earlier value.
+fn outdated(state: &State, id: &str) -> Vec<v3::Violation> {
+    let Some(app) = AppId::parse(id).ok().and_then(|it| state.live_app(&it)) else { return Vec::new() };
+    let secrets = app.current.spec.run.secrets.values().filter(|it| state.outdated(app, it).is_some());
+    let told = secrets.map(|it| v3::Violation {
+        path: id.to_owned(),
+        message: format!(
+            "it stays with an earlier value of the secret '{it}': `ekiden app restart {id}` gives it the newest"
+        ),
+    });
+    told.collect()
+}

@@ -1,0 +1,6 @@
+//! Nodes: cordons, drains, rebalancing and orphaned containers.
+
+pub(crate) mod breaker;
+pub(crate) mod cordons;
+pub(crate) mod orphans;
+pub(crate) mod rebalance;

@@ -1,0 +1,41 @@
+//! Nodes that users close for new instances, and empty.
+
+use crate::context::Api;
+use crate::transport::error::Error;
+use crate::transport::handlers::ok;
+use crate::transport::request::Request;
+use axum::response::{IntoResponse as _, Response};
+use cluster::dry_run::evacuation::evacuate;
+use cluster::{Command, Rejected};
+use control::ControlPlane;
+use http::StatusCode;
+use wire::{from_wire, to_wire};
+
+/// `PUT /v3/nodes/{node}/cordon`
+pub(crate) async fn close(api: &Api, request: &Request) -> Result<Response, Error> {
+    let terms = from_wire::cordon(&request.object()?)?;
+    let id = request.node()?;
+    api.submit(request, Command::Cordon { node: id.clone(), terms: Some(terms) }).await?;
+    let state = api.state().await?;
+    let node = state.node(&id).ok_or(Rejected::NoNode { node: id })?;
+    ok(&to_wire::node(&state, api.control.held().as_ref(), node, false))
+}
+
+/// `DELETE /v3/nodes/{node}/cordon`
+pub(crate) async fn open(api: &Api, request: &Request) -> Result<Response, Error> {
+    let id = request.node()?;
+    let state = api.state().await?;
+    let node = state.node(&id).ok_or_else(|| Rejected::NoNode { node: id.clone() })?;
+    if node.cordon.is_some() {
+        api.submit(request, Command::Cordon { node: id, terms: None }).await?;
+    }
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+/// `GET /v3/nodes/{node}/drain`: played on a copy of the cluster, which may take a while.
+pub(crate) async fn drain(api: &Api, request: &Request) -> Result<Response, Error> {
+    let state = api.state().await?;
+    let node = request.node()?;
+    let found = evacuate(&state, &node, api.control.moment())?;
+    ok(&to_wire::drain(&state, &node, &found))
+}

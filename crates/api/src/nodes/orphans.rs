@@ -1,0 +1,155 @@
+//! Containers that no assignment covers: listed, adopted, removed.
+
+use crate::context::Api;
+use crate::transport::error::{Error, Missing};
+use crate::transport::handlers::ok;
+use crate::transport::problem;
+use crate::transport::request::Request;
+use axum::response::{IntoResponse as _, Response};
+use cluster::dry_run::adoption::{adoptions, foresee};
+use cluster::{Adoption, AppId, Command, InstanceId, Node, NodeId, Orphan, Rejected, State};
+use control::{ControlPlane, SubmitError};
+use futures::{StreamExt, stream};
+use http::StatusCode;
+use model::protocol::{OrphanAnswer, Remembered};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tokio::time::timeout;
+use wire::{to_wire, v3};
+
+/// So many agents are asked at once.
+const ASKED_AT_ONCE: usize = 16;
+
+/// An agent says in this time what it remembers.
+const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
+
+/// `GET /v3/orphans`
+pub(crate) async fn list(api: &Api) -> Result<Response, Error> {
+    let state = api.state().await?;
+    ok(&v3::OrphanList { orphans: state.nodes().flat_map(|it| to_wire::orphans(it)).collect() })
+}
+
+/// `DELETE /v3/orphans/{orphan}`: has a container that no assignment covers ended and removed.
+pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Error> {
+    let instance = parse(&request.params.name)?;
+    api.submit(request, Command::RemoveOrphans { instances: vec![instance] }).await?;
+    tracing::info!(orphan = %instance, by = request.peer, "an orphan is to be removed");
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+/// `GET /v3/orphans/adoption?id=`: agents are asked, and it is played on a copy of the cluster.
+pub(crate) async fn foresee_adoption(api: &Api, request: &Request) -> Result<Response, Error> {
+    let (told, _) = look(api, request).await?;
+    ok(&told)
+}
+
+/// `POST /v3/orphans/adoption?id=`: app by app, so that what speaks against one keeps no other from it.
+pub(crate) async fn adopt(api: &Api, request: &Request) -> Result<Response, Error> {
+    let (mut told, all) = look(api, request).await?;
+    for ((app, adoptions), told) in all.into_iter().zip(&mut told.apps).filter(|(_, told)| told.refused.is_none()) {
+        match api.submit(request, Command::AdoptOrphans { app, adoptions }).await {
+            Ok(_) => tracing::info!(app = told.id, n = told.orphans.len(), by = request.peer, "orphans are adopted"),
+            Err(SubmitError::Rejected(why)) if !is_general(&why) => told.refused = Some(problem::problem(&why.into())),
+            Err(error) => return Err(error.into()),
+        }
+    }
+    ok(&told)
+}
+
+/// Whether it would speak against any other app as well.
+const fn is_general(why: &Rejected) -> bool {
+    matches!(why, Rejected::NoToken | Rejected::Forbidden(_) | Rejected::NotYet)
+}
+
+fn parse(name: &str) -> Result<InstanceId, Error> {
+    name.parse().map_err(|_| Error::NotFound(Missing::Orphan, format!("There is no orphan '{}'", name.escape_debug())))
+}
+
+/// What adopting the orphans would do that the request names, or all; and the orders for it, app by app.
+async fn look(api: &Api, request: &Request) -> Result<(v3::Adoption, BTreeMap<AppId, Vec<Adoption>>), Error> {
+    let named: BTreeSet<InstanceId> = request.query.all("id").map(parse).collect::<Result<_, _>>()?;
+    let state = api.state().await?;
+    if let Some(instance) = named.iter().find(|id| !state.nodes().any(|it| it.orphans.contains_key(*id))) {
+        return Err(Rejected::NoOrphan { instance: *instance }.into());
+    }
+    let is_meant = |id: &InstanceId| named.is_empty() || named.contains(id);
+    let nodes = state.nodes().filter(|it| it.orphans.keys().any(is_meant)).map(|it| it.id().clone());
+    let answers: Vec<_> = stream::iter(nodes.collect::<Vec<_>>())
+        .map(async |node| (remembered(api, &node).await, node))
+        .buffer_unordered(ASKED_AT_ONCE)
+        .collect()
+        .await;
+    let mut silent: BTreeMap<NodeId, String> = BTreeMap::new();
+    let mut known: BTreeMap<InstanceId, (NodeId, Remembered)> = BTreeMap::new();
+    for (answer, node) in answers {
+        match answer {
+            Ok(all) => known.extend(all.into_iter().map(|it| (it.seen.instance, (node.clone(), it)))),
+            Err(reason) => drop(silent.insert(node, reason)),
+        }
+    }
+    let is_there = |id: &InstanceId, (node, _): &(NodeId, Remembered)| {
+        let orphan = state.node(node).and_then(|it| it.orphans.get(id));
+        is_meant(id) && orphan.is_some_and(|it| !it.doomed)
+    };
+    known.retain(|id, it| is_there(id, it));
+    let all = state.nodes().flat_map(|node| node.orphans.iter().map(move |(id, it)| (node, id, it)));
+    let left = all.filter(|(_, id, _)| is_meant(id) && !known.contains_key(*id));
+    let left = left.map(|(node, id, it)| v3::LeftOrphan {
+        id: id.to_string(),
+        node: node.id().to_string(),
+        app: it.app.clone(),
+        why: why_left(node, it, silent.get(node.id())),
+    });
+    let left = left.collect();
+    let all = adoptions(known.into_values());
+    let apps = all.iter().map(|(app, adoptions)| outlook(api, &state, app, adoptions)).collect();
+    Ok((v3::Adoption { apps, left }, all))
+}
+
+async fn remembered(api: &Api, node: &NodeId) -> Result<Vec<Remembered>, String> {
+    let mut answers = api.control.remembered(node);
+    let all = async {
+        let mut all = Vec::new();
+        while let Some(answer) = answers.next().await {
+            match answer {
+                OrphanAnswer::Remembered(it) => all.push(*it),
+                OrphanAnswer::End => break,
+                OrphanAnswer::Failed { reason } => return Err(reason),
+            }
+        }
+        Ok(all)
+    };
+    let silence = || format!("its agent did not answer within {} s", ANSWERED_WITHIN.as_secs());
+    timeout(ANSWERED_WITHIN, all).await.unwrap_or_else(|_| Err(silence()))
+}
+
+fn why_left(node: &Node, orphan: &Orphan, silence: Option<&String>) -> String {
+    match silence {
+        _ if orphan.doomed => "it is being removed".to_owned(),
+        _ if !orphan.running => "it has ended".to_owned(),
+        _ if node.is_lost() => "its node is lost: it can be adopted when that is back".to_owned(),
+        Some(reason) => reason.clone(),
+        None => "its node's agent does not remember what it is: deploy its app from its file, and remove it".to_owned(),
+    }
+}
+
+fn outlook(api: &Api, state: &State, app: &AppId, adoptions: &[Adoption]) -> v3::AdoptedApp {
+    let newest = adoptions.iter().max_by_key(|it| it.version);
+    let orphans = adoptions.iter().flat_map(|it| &it.orphans).map(|it| it.seen.instance.to_string()).collect();
+    let told = v3::AdoptedApp {
+        id: app.to_string(),
+        orphans,
+        image: newest.and_then(|it| to_wire::image(&it.spec.run)).unwrap_or_default().to_owned(),
+        ..v3::AdoptedApp::default()
+    };
+    match foresee(state, app, adoptions.to_vec(), api.control.moment()) {
+        Ok(it) => v3::AdoptedApp {
+            returns: it.returns,
+            instances: it.instances,
+            started: it.started,
+            stopped: it.stopped,
+            ..told
+        },
+        Err(why) => v3::AdoptedApp { refused: Some(problem::problem(&why.into())), ..told },
+    }
+}

@@ -1,0 +1,239 @@
+//! `GET /v3/instances/{instance}/exec`: a command inside of a container, over a WebSocket.
+//!
+//! Each message is binary, and its first byte says what it is about, as in Kubernetes' `channel.k8s.io`: 0 what the command
+//! reads, 1 and 2 what it writes to stdout and stderr, 3 how it ended ([`v3::ExecEnd`] as JSON), 4 another size of its
+//! terminal ([`v3::TerminalSize`] as JSON), 255 and 0 that there is nothing more to read.
+
+use crate::context::Api;
+use crate::transport::connection::watch::Watch;
+use crate::transport::error::Error;
+use crate::transport::readers::Seated;
+use crate::transport::request::Request;
+use axum::body::Body;
+use axum::response::Response;
+use cluster::{Command, Condition, InstanceId, Principal, Stream};
+use control::{ControlPlane, Conversation};
+use futures::stream::SplitStream;
+use futures::{SinkExt, StreamExt};
+use http::{HeaderValue, StatusCode, header};
+use hyper::upgrade::{OnUpgrade, Upgraded};
+use hyper_util::rt::TokioIo;
+use model::protocol::bound_text;
+use model::protocol::{ExecQuery, FromExec, TerminalSize, ToExec, is_container_name};
+use std::time::Duration;
+use tokio::time::{interval, timeout};
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
+use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
+use wire::words::word;
+use wire::{to_wire, v3};
+
+/// What runs where no command is named: a comfortable shell, if the image has one.
+const SHELL: [&str; 3] = ["/bin/sh", "-c", "command -v bash >/dev/null 2>&1 && exec bash || exec sh"];
+
+/// A command line has no more words, nor bytes: it is a line that somebody types.
+const WORDS_MAX: usize = 256;
+const COMMAND_BYTES_MAX: usize = 16 << 10;
+
+/// The client hears so often that the connection is well. Whether it is there itself, TCP finds out: one that reads nothing
+/// for an hour, because somebody looks at a page of the output, is there.
+const PING_EVERY: Duration = Duration::from_secs(20);
+/// How long a client may take to read the rest of the output and disconnect. Closing earlier would discard that output.
+const HANGS_UP_WITHIN: Duration = Duration::from_hours(1);
+
+/// No message is longer: a terminal sends keys, a pipe what fits into its buffer.
+const MESSAGE_BYTES_MAX: usize = 1 << 20;
+
+type Socket = WebSocketStream<TokioIo<Upgraded>>;
+
+/// `GET /v3/instances/{instance}/exec`
+pub(crate) async fn run(api: &Api, request: &Request) -> Result<Response, Error> {
+    let state = api.state().await?;
+    let name = &request.params.name;
+    let id = name.parse::<InstanceId>().ok().or_else(|| to_wire::parse_task_id(name).ok().map(|it| it.1));
+    let instance = id.and_then(|it| state.instance(it)).ok_or_else(|| Error::no_task(name))?;
+    let node = &instance.node;
+    if state.node(node).is_none_or(|it| !it.description.grants.allow_exec()) {
+        return Err(Error::NoExec { node: node.clone() });
+    }
+    let query = query(request, instance.id)?;
+    if instance.condition != Condition::Running {
+        return Err(cluster::Rejected::NotRunning { instance: instance.id }.into());
+    }
+    let (accept, upgrade) = handshake(request).ok_or(Error::NoWebSocket)?;
+    let seated = api.readers.sit(request.address, None::<Watch>)?;
+    // Others learn of it first: whatever comes of it, it is known who wanted what.
+    let words: Vec<_> = query.command.iter().map(|it| word(it)).collect();
+    let command = bound_text(words.join(" "));
+    api.control.submit(principal(request)?, Command::Enter { instance: instance.id, command }).await?;
+    let mut conversation = api.control.exec(node, query).await.map_err(Error::NotRun)?;
+    let first = loop {
+        match conversation.hear.next().await {
+            // The engine takes its time.
+            Some(FromExec::Alive) => {}
+            first => break first,
+        }
+    };
+    match first {
+        Some(FromExec::Started) => {}
+        Some(FromExec::Failed { reason }) => return Err(Error::NotRun(reason)),
+        _ => return Err(Error::NotRun(format!("the agent of {node} hung up: is it of an earlier version?"))),
+    }
+    let (shutdown, unknown) = (api.shutdown.clone(), api.until_unknown(&request.visitor));
+    tokio::spawn(async move {
+        let Ok(upgraded) = upgrade.await else { return };
+        let config = WebSocketConfig::default()
+            .max_message_size(Some(MESSAGE_BYTES_MAX))
+            .max_frame_size(Some(MESSAGE_BYTES_MAX));
+        let socket = WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Server, Some(config)).await;
+        tokio::select! {
+            () = converse(socket, conversation, &seated) => {}
+            () = shutdown.cancelled() => {}
+            () = unknown => {}
+        }
+    });
+    let mut response = Response::new(Body::empty());
+    *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
+    let headers = response.headers_mut();
+    headers.insert(header::CONNECTION, HeaderValue::from_static("upgrade"));
+    headers.insert(header::UPGRADE, HeaderValue::from_static("websocket"));
+    headers.insert(header::SEC_WEBSOCKET_ACCEPT, accept);
+    Ok(response)
+}
+
+/// Who asks. A browser's WebSocket has no headers of its own, so that a page says it in the address, where there are no
+/// tokens.
+fn principal(request: &Request) -> Result<Principal, Error> {
+    let asks = request.principal();
+    let is_unnamed = matches!(&asks, Principal::User { name, .. } if name.is_empty());
+    match request.query.first("as").filter(|it| is_unnamed && !it.is_empty()) {
+        None => Ok(asks),
+        Some(name) if Principal::is_name(name) => Ok(Principal::named(request.peer.clone(), name)),
+        Some(_) => Err(Error::Argument("parameter 'as' must be a name, as the header 'Ekiden-User' has it".to_owned())),
+    }
+}
+
+/// The answer to the client's key, and its connection once that is sent; nothing where it asks for no WebSocket.
+fn handshake(request: &Request) -> Option<(HeaderValue, OnUpgrade)> {
+    let is = |name, value: &str| {
+        request.headers.get(name).is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(value.as_bytes()))
+    };
+    if !is(header::UPGRADE, "websocket") || !is(header::SEC_WEBSOCKET_VERSION, "13") {
+        return None;
+    }
+    let key = request.headers.get(header::SEC_WEBSOCKET_KEY)?;
+    Some((HeaderValue::from_str(&derive_accept_key(key.as_bytes())).ok()?, request.upgrade.clone()?))
+}
+
+/// What is to be run. All that is wrong is told at once.
+fn query(request: &Request, instance: InstanceId) -> Result<ExecQuery, Error> {
+    let mut wrong = Vec::new();
+    let given = &request.query;
+    let mut command: Vec<String> = given.all("command").take(WORDS_MAX + 1).map(str::to_owned).collect();
+    let n_bytes: usize = command.iter().map(String::len).sum();
+    if command.len() > WORDS_MAX || n_bytes > COMMAND_BYTES_MAX || command.iter().any(|it| it.contains('\0')) {
+        wrong.push(format!(
+            "parameter 'command' is one word of the command line, of {WORDS_MAX} words and {COMMAND_BYTES_MAX} bytes at \
+             most, without NUL"
+        ));
+    }
+    if command.is_empty() {
+        command = SHELL.map(str::to_owned).into();
+    }
+    let mut side = |name: &str, usual: u16| match given.first(name).map(str::parse::<u16>) {
+        None => usual,
+        Some(Ok(it)) if it > 0 => it,
+        Some(_) => {
+            wrong.push(format!("parameter '{name}' must be a number from 1 to {}", u16::MAX));
+            usual
+        }
+    };
+    let usual = TerminalSize::default();
+    let size = TerminalSize { width: side("width", usual.width), height: side("height", usual.height) };
+    let terminal = given.flag("tty", false)?.then_some(size);
+    let text = |name| given.first(name).filter(|it| !it.is_empty()).map(str::to_owned);
+    let container = text("container").unwrap_or_default();
+    // It becomes a part of an address on the node.
+    if !is_container_name(&container) {
+        wrong.push("parameter 'container' must be the name of one of the pod's containers".to_owned());
+    }
+    if !wrong.is_empty() {
+        return Err(Error::Argument(wrong.join("; ")));
+    }
+    Ok(ExecQuery { instance, container, command, user: text("user"), terminal })
+}
+
+/// Passes on what either side says, until one of them ends.
+async fn converse(socket: Socket, conversation: Conversation, seated: &Seated) {
+    let (mut to_client, mut from_client) = socket.split();
+    let Conversation { say, mut hear } = conversation;
+    let up = async {
+        while let Some(word) = next_word(&mut from_client).await {
+            // Who does not read any more may still write.
+            if let Some(word) = word {
+                let _ = say.send(word).await;
+            }
+        }
+    };
+    let down = async {
+        let mut ping = interval(PING_EVERY);
+        let end = loop {
+            let message = tokio::select! {
+                said = hear.next() => match said {
+                    Some(FromExec::Output(stream, bytes)) => on_channel(if stream == Stream::Stderr { 2 } else { 1 }, &bytes),
+                    Some(FromExec::Started | FromExec::Alive) => continue,
+                    Some(FromExec::Ended { code }) => break v3::ExecEnd { exit_code: Some(code), message: None },
+                    Some(FromExec::Failed { reason }) => break v3::ExecEnd { exit_code: None, message: Some(reason) },
+                    None => {
+                        let reason = "the connection to the node's agent broke".to_owned();
+                        break v3::ExecEnd { exit_code: None, message: Some(reason) };
+                    }
+                },
+                _ = ping.tick() => Message::Ping(bytes::Bytes::new()),
+            };
+            if to_client.send(message).await.is_err() {
+                return;
+            }
+        };
+        let end = serde_json::to_vec(&end).expect("our own types print");
+        if to_client.send(on_channel(3, &end)).await.is_ok() {
+            let _ = to_client.close().await;
+        }
+    };
+    tokio::pin!(up);
+    tokio::select! {
+        () = down => {}
+        () = &mut up => return,
+        () = seated.gone() => return,
+    }
+    // What is hung up on while it still sends loses what it has not read yet.
+    tokio::select! {
+        _ = timeout(HANGS_UP_WITHIN, up) => {}
+        () = seated.gone() => {}
+    }
+}
+
+fn on_channel(channel: u8, bytes: &[u8]) -> Message {
+    Message::Binary([&[channel], bytes].concat().into())
+}
+
+/// What the client says next, if it is of any meaning; nothing at its end.
+async fn next_word(from_client: &mut SplitStream<Socket>) -> Option<Option<ToExec>> {
+    let message = from_client.next().await?.ok()?;
+    let bytes = match message {
+        Message::Binary(bytes) => bytes,
+        Message::Close(_) => return None,
+        _ => return Some(None),
+    };
+    let Some((channel, rest)) = bytes.split_first() else { return Some(None) };
+    Some(match channel {
+        0 => Some(ToExec::Input(rest.to_vec())),
+        4 => serde_json::from_slice::<v3::TerminalSize>(rest)
+            .ok()
+            .filter(|it| it.width > 0 && it.height > 0)
+            .map(|it| ToExec::Resize(TerminalSize { width: it.width, height: it.height })),
+        255 if rest == [0] => Some(ToExec::InputEnds),
+        _ => None,
+    })
+}

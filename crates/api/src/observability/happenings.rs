@@ -1,0 +1,345 @@
+//! `GET /v3/events`, and `GET /v3/deployments/{deployment}/events`: what happens, in sentences.
+//!
+//! Every member tells it from its own log, so that a change of the leader ends no stream. A reader that comes back with
+//! `Last-Event-ID`, to whichever member, goes on behind it; where what it missed is forgotten it is told so, or how the
+//! deployment is by now.
+
+use super::logs::moment_ns;
+use crate::context::Api;
+use crate::deployments::deployments::{find, id, is_heard_of, report, told};
+use crate::shared::told::Position;
+use crate::transport::error::Error;
+use crate::transport::handlers::streamed;
+use crate::transport::readers::Seated;
+use crate::transport::request::Request;
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use cluster::{DeploymentId, Event, PathId, Principal, State, Timestamp};
+use control::{ControlPlane, EventItem, Happened};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use futures::stream::{self, BoxStream, StreamExt};
+use http::StatusCode;
+use std::collections::{BTreeSet, VecDeque};
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+use wire::{time, to_wire, v3};
+
+/// The id of the last event of a deployment: whoever comes back with it has all.
+const END: &str = "end";
+/// Longer than any deployment waits for anybody.
+const FOR_EVER: Duration = Duration::from_hours(24 * 365);
+/// A stream that ended with this member's office is opened anew after so long.
+const AGAIN_AFTER: Duration = Duration::from_millis(100);
+/// So long a member that is behind waits until it has what the others have.
+const BEHIND_MAX: Duration = Duration::from_secs(1);
+/// No more last events are asked for at once.
+const TAIL_MAX: usize = 10_000;
+
+/// Opens a stream of what happens in a deployment.
+pub(crate) async fn of_deployment(api: &Api, request: &Request) -> Result<Response, Error> {
+    if !request.accepts("text/event-stream") {
+        return Err(Error::NotAcceptable);
+    }
+    let id = id(request)?;
+    let last = request.headers.get("last-event-id").map(|it| it.to_str().unwrap_or_default());
+    if last == Some(END) {
+        // Browsers come back until they are told that there is nothing more.
+        return Ok(StatusCode::NO_CONTENT.into_response());
+    }
+    let resume = last.map(Position::asked).transpose()?;
+    if !is_heard_of(api, id).await? {
+        // By the leader, if there is such a one; this member is behind.
+        find(&*api.state().await?, id)?;
+    }
+    let state = api.recent().await?;
+    let apps = find(&state, id)?.changes.keys().map(ToString::to_string).collect();
+    let first = resume.map_or_else(|| id.index(), |it| it.index);
+    let (own, until) = (api.clone(), Instant::now() + FOR_EVER);
+    let end = async move { told(&own, id, until).await }.boxed();
+    let about = About::Deployment { id, name: id.to_string(), apps, is_over: false };
+    let mut reader = Reader::new(api, request, about, first.saturating_sub(1), end)?;
+    reader.resume = resume;
+    Ok(reader.answer())
+}
+
+/// `GET /v3/events?app=&node=&type=&since=&tail=&after=&follow=`
+pub(crate) async fn of_cluster(api: &Api, request: &Request) -> Result<Response, Error> {
+    let is_lines = request.named(&["text/event-stream"]).is_none();
+    if is_lines && !request.accepts("application/x-ndjson") && !request.accepts("application/json") {
+        return Err(Error::NotAcceptable);
+    }
+    let Asked { wanted, tail, after, follow } = asked(api, request)?;
+    let looks_back = !follow || tail.is_some() || wanted.since.is_some();
+    // What was acknowledged before is told as well. Where nobody leads, it is what this member has.
+    let _ = tokio::time::timeout(BEHIND_MAX, api.state()).await;
+    let unheard_of = api.newest_before(after).await;
+    let after = unheard_of.map(Position::behind).or(after);
+    let from = match (unheard_of, after) {
+        (Some(newest), _) => newest,
+        // Entries are told whole: the one in which the reader stopped is asked for again.
+        (None, Some(after)) => after.index.saturating_sub(1),
+        (None, None) if looks_back => 0,
+        (None, None) => api.recent().await?.index(),
+    };
+    let mut reader = Reader::new(api, request, About::Cluster(wanted), from, futures::future::pending().boxed())?;
+    (reader.resume, reader.is_lines) = (after, is_lines);
+    if let Some(through) = unheard_of {
+        reader.note(EventItem::Gap { through });
+    }
+    // Who comes back shall miss nothing.
+    reader.catch_up(if after.is_some() { usize::MAX } else { tail.unwrap_or(TAIL_MAX) });
+    reader.is_done |= !follow;
+    Ok(reader.answer())
+}
+
+/// Which events somebody asks for.
+struct Asked {
+    wanted: Wanted,
+    tail: Option<usize>,
+    after: Option<Position>,
+    follow: bool,
+}
+
+/// All that is wrong is told at once.
+fn asked(api: &Api, request: &Request) -> Result<Asked, Error> {
+    let (mut wrong, given) = (Vec::new(), &request.query);
+    let mut wanted = Wanted { node: given.first("node").map(str::to_owned), ..Wanted::default() };
+    match given.first("app").map(PathId::parse) {
+        Some(Err(error)) => wrong.push(format!("parameter 'app': {error}")),
+        it => wanted.below = it.and_then(Result::ok),
+    }
+    for kind in given.all("type") {
+        if to_wire::TYPES.contains(&kind) {
+            wanted.kinds.insert(kind.to_owned());
+        } else {
+            wrong.push(format!("parameter 'type' must be one of {}, it is '{kind}'", to_wire::TYPES.join(", ")));
+        }
+    }
+    if let Some(text) = given.first("since") {
+        let now_ns = api.control.now().0.saturating_mul(1_000_000);
+        wanted.since = moment_ns(text, now_ns).map(|it| Timestamp(it / 1_000_000));
+        if wanted.since.is_none() {
+            wrong.push(format!(
+                "parameter 'since' must be a moment such as 2026-11-28T12:00:00Z or a time ago such as 10m, it is '{text}'"
+            ));
+        }
+    }
+    let tail = given.first("tail").map(str::parse::<usize>);
+    if tail.as_ref().is_some_and(|it| it.as_ref().map_or(true, |n| *n > TAIL_MAX)) {
+        wrong.push(format!("parameter 'tail' must be a number up to {TAIL_MAX}"));
+    }
+    let last = request.headers.get("last-event-id").and_then(|it| it.to_str().ok());
+    let after = last.or_else(|| given.first("after")).map(Position::asked).transpose()?;
+    let follow = given.flag("follow", false)?;
+    if wrong.is_empty() {
+        Ok(Asked { wanted, tail: tail.and_then(Result::ok), after, follow })
+    } else {
+        Err(Error::Argument(wrong.join("; ")))
+    }
+}
+
+/// What somebody is told of.
+enum About {
+    /// What happens in one deployment, and to the instances of its apps.
+    Deployment {
+        id: DeploymentId,
+        name: String,
+        apps: BTreeSet<String>,
+        /// It has ended: what its apps do now is not of it.
+        is_over: bool,
+    },
+    /// All that is wanted.
+    Cluster(Wanted),
+}
+
+/// Which events somebody wants; all where nothing is said.
+#[derive(Default)]
+struct Wanted {
+    /// About this app or group, or what is in it.
+    below: Option<PathId>,
+    node: Option<String>,
+    kinds: BTreeSet<String>,
+    since: Option<Timestamp>,
+}
+
+impl Wanted {
+    fn has(&self, at: Timestamp, event: &Event, told: &v3::ClusterEvent) -> bool {
+        self.since.is_none_or(|it| at >= it)
+            && (self.kinds.is_empty() || self.kinds.contains(&told.kind))
+            && self.node.as_ref().is_none_or(|it| told.node.as_ref() == Some(it))
+            && self.below.as_ref().is_none_or(|it| to_wire::is_about(event, it))
+    }
+}
+
+/// One client's stream.
+struct Reader {
+    api: Api,
+    about: About,
+    /// Behind this it has not been told anything.
+    resume: Option<Position>,
+    items: BoxStream<'static, EventItem>,
+    /// The last entry that was looked at.
+    last: u64,
+    /// Ready when a deployment has ended, and all that can be is known of it.
+    end: BoxFuture<'static, Option<Arc<State>>>,
+    ready: VecDeque<Bytes>,
+    /// It is told in lines of JSON, and not as server-sent events.
+    is_lines: bool,
+    /// Nothing more comes.
+    is_done: bool,
+    heartbeat: tokio::time::Interval,
+    seated: Seated,
+}
+
+impl Reader {
+    fn new(
+        api: &Api,
+        request: &Request,
+        about: About,
+        from: u64,
+        end: BoxFuture<'static, Option<Arc<State>>>,
+    ) -> Result<Self, Error> {
+        let mut reader = Self {
+            api: api.clone(),
+            about,
+            resume: None,
+            items: api.control.events(Some(from)),
+            last: from,
+            end,
+            ready: VecDeque::new(),
+            is_lines: false,
+            is_done: false,
+            heartbeat: tokio::time::interval(api.config.heartbeat),
+            seated: api.readers.sit(request.address, request.connection.clone())?,
+        };
+        reader.heartbeat.reset();
+        Ok(reader)
+    }
+
+    fn answer(self) -> Response {
+        let kind = if self.is_lines { "application/x-ndjson" } else { "text/event-stream;charset=UTF-8" };
+        let frames = stream::unfold(self, |mut reader| async move {
+            reader.seated.waits();
+            let frame = reader.next().await?;
+            reader.seated.is_sent(reader.last);
+            Some((Ok::<_, Infallible>(frame), reader))
+        });
+        streamed(kind, frames)
+    }
+
+    /// The next bytes to send; `None` at the end.
+    async fn next(&mut self) -> Option<Bytes> {
+        loop {
+            if let Some(text) = self.ready.pop_front() {
+                return Some(text);
+            }
+            if self.is_done {
+                return None;
+            }
+            tokio::select! {
+                biased;
+                () = self.api.shutdown.cancelled() => return None,
+                () = self.seated.gone() => return None,
+                item = self.items.next() => if let Some(item) = item {
+                    self.take(item).await;
+                } else {
+                    tokio::time::sleep(AGAIN_AFTER).await;
+                    self.items = self.api.control.events(Some(self.last));
+                },
+                state = &mut self.end => {
+                    self.is_done = true;
+                    self.finish(&*state?);
+                }
+                _ = self.heartbeat.tick() => return Some(Bytes::from_static(b"\r\n")),
+            }
+        }
+    }
+
+    async fn take(&mut self, item: EventItem) {
+        let is_gap = matches!(item, EventItem::Gap { .. });
+        self.note(item);
+        if let About::Deployment { id, .. } = self.about
+            && is_gap
+            && let Ok(state) = self.api.recent().await
+            && let Ok(deployment) = report(&self.api, &state, id)
+        {
+            self.push("state", &Position::behind(self.last).to_string(), &deployment);
+        }
+    }
+
+    fn note(&mut self, item: EventItem) {
+        match item {
+            EventItem::Happened(happened) => self.tell(&happened),
+            EventItem::Gap { through } => {
+                self.last = through;
+                // Who asks for all that is remembered misses nothing.
+                if self.resume.is_some() && matches!(self.about, About::Cluster(_)) {
+                    let (at, message) =
+                        (time::print(self.api.control.now()), "older events are no longer kept".to_owned());
+                    let event =
+                        v3::ClusterEvent { kind: "reset".to_owned(), at, message, ..v3::ClusterEvent::default() };
+                    self.push("reset", &Position::behind(through).to_string(), &event);
+                }
+            }
+            // It comes back, and goes on behind what it has.
+            EventItem::Lagged => self.is_done = true,
+        }
+    }
+
+    fn tell(&mut self, happened: &Happened) {
+        self.last = happened.index;
+        for (event, n) in happened.events.iter().zip(0..) {
+            let position = Position { index: happened.index, event: n, part: 0 };
+            if self.resume.is_some_and(|it| position <= it) {
+                continue;
+            }
+            let Some(told) = to_wire::happening(event) else { continue };
+            let is_wanted = match &mut self.about {
+                About::Cluster(wanted) => wanted.has(happened.time, event, &told),
+                About::Deployment { name, apps, is_over, .. } => {
+                    let is_own = told.deployment.as_ref() == Some(name);
+                    let ends = is_own && told.kind == to_wire::DEPLOYMENT_ENDED;
+                    *is_over |= ends;
+                    let is_of_app = || told.instance.is_some() && told.app.as_ref().is_some_and(|it| apps.contains(it));
+                    // Its result says how it ended.
+                    !*is_over && (is_own || is_of_app())
+                }
+            };
+            if !is_wanted {
+                continue;
+            }
+            let by =
+                matches!(happened.principal, Principal::User { .. }).then(|| happened.principal.asker().to_string());
+            let event = v3::ClusterEvent { at: time::print(happened.time), by, ..told };
+            self.push(&event.kind, &position.to_string(), &event);
+        }
+    }
+
+    /// Tells the last `n_max` of all that has happened. Events are told before the state that has them is shown.
+    fn catch_up(&mut self, n_max: usize) {
+        while let Some(Some(item)) = self.items.next().now_or_never() {
+            self.note(item);
+            self.ready.drain(..self.ready.len().saturating_sub(n_max));
+        }
+    }
+
+    /// Tells the result.
+    fn finish(&mut self, state: &State) {
+        self.catch_up(usize::MAX);
+        if let About::Deployment { id, .. } = &self.about
+            && let Ok(deployment) = report(&self.api, state, *id)
+        {
+            self.push("result", END, &deployment);
+        }
+    }
+
+    fn push(&mut self, name: &str, id: &str, data: &impl serde::Serialize) {
+        let Ok(data) = serde_json::to_string(data) else { return };
+        let text =
+            if self.is_lines { data + "\n" } else { format!("event: {name}\r\nid: {id}\r\ndata: {data}\r\n\r\n") };
+        self.ready.push_back(text.into());
+    }
+}

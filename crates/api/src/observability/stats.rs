@@ -1,0 +1,212 @@
+//! `GET /v3/stats`: what instances use and used, as their nodes' agents measured it.
+
+use super::logs::moment_ns;
+use crate::context::Api;
+use crate::observability::stats_query::{Gathered, Together, gather, together, value_of};
+use crate::transport::error::{Error, Missing};
+use crate::transport::handlers::ok;
+use crate::transport::request::Request;
+use axum::response::Response;
+use cluster::{AppId, InstanceId, NodeId, State, Timestamp};
+use control::ControlPlane;
+use model::protocol::{InstanceUse, MEASURED_EVERY_MS, MEASUREMENTS_KEPT, StatsQuery, Usage};
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use wire::v2::Number;
+use wire::{time, to_wire, v3};
+
+/// What is not said to be otherwise begins so long ago.
+const SINCE_MS: u64 = 15 * 60_000;
+
+/// As many values are told where nobody says how many: a chart shows no more.
+const VALUES: u64 = 240;
+
+/// Of so many instances the values are told one by one; of all what they used together.
+const INSTANCES_MAX: usize = 50;
+
+/// In a cluster of more nodes only those are asked that have instances of what is asked for now.
+const ASKED_MAX: usize = 64;
+
+/// Apps, instances or nodes are asked for by at most so many names.
+const NAMED_MAX: usize = 100;
+
+/// An agent has read its counters so long after a measurement began.
+const READ_WITHIN_MS: u64 = 500;
+
+/// What is asked for.
+struct Asked {
+    nodes: Vec<NodeId>,
+    query: StatsQuery,
+}
+
+impl Asked {
+    /// Whether it is about all that runs: then only what it uses now is told.
+    fn is_all(&self) -> bool {
+        self.nodes.is_empty() && self.query.apps.is_empty() && self.query.instances.is_empty()
+    }
+}
+
+/// `GET /v3/stats`
+pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
+    let asked = asked(request, api.control.now())?;
+    let state = api.state().await?;
+    if let Some(node) = asked.nodes.iter().find(|it| state.node(it).is_none()) {
+        return Err(Error::NotFound(Missing::Node, format!("Node '{node}' does not exist")));
+    }
+    let (nodes, silent) = whom_to_ask(&asked, &state, &api.control.answering());
+    let mut gathered = gather(&api.control, nodes, &asked.query).await;
+    gathered.failed.extend(silent.into_iter().map(|it| (it, "its agent is not connected".to_owned())));
+    if gathered.used.is_empty()
+        && let Some(app) = asked.query.apps.iter().find(|it| state.app(it).is_none())
+    {
+        return Err(Error::no_app(app));
+    }
+    ok(&print(gathered, &asked))
+}
+
+/// Reads the query. All that is wrong is told at once.
+fn asked(request: &Request, now: Timestamp) -> Result<Asked, Error> {
+    let mut wrong = Vec::new();
+    let given = &request.query;
+    let mut asked =
+        Asked { nodes: given.all("node").take(NAMED_MAX).map(NodeId::new).collect(), query: StatsQuery::default() };
+    for text in given.all("app").take(NAMED_MAX) {
+        match AppId::parse(text) {
+            Ok(id) => asked.query.apps.push(id),
+            Err(error) => wrong.push(format!("parameter 'app': {error}")),
+        }
+    }
+    for text in given.all("instance").take(NAMED_MAX) {
+        match text.parse::<InstanceId>().or_else(|_| to_wire::parse_task_id(text).map(|it| it.1)) {
+            Ok(id) => asked.query.instances.push(id),
+            Err(_) => wrong.push(format!("parameter 'instance' must be a task's or an instance's id, it is '{text}'")),
+        }
+    }
+    // The last one that all agents have made.
+    let last = now.0.saturating_sub(READ_WITHIN_MS) / MEASURED_EVERY_MS;
+    let since = given.first("since").map(|text| (text, moment_ns(text, now.0.saturating_mul(1_000_000))));
+    let step = given.first("step").map(|text| (text, step(text)));
+    if let Some((text, None)) = since {
+        wrong.push(format!(
+            "parameter 'since' must be a moment such as 2026-11-28T12:00:00Z or a time ago such as 10m, it is '{text}'"
+        ));
+    }
+    if let Some((text, None)) = step {
+        wrong.push(format!("parameter 'step' must be a multiple of 5 s up to 1h, such as 15s or 1m, it is '{text}'"));
+    }
+    if asked.is_all() && wrong.is_empty() && (since.is_some() || step.is_some()) {
+        let what = "of everything only what is used now is told: name what 'since' or 'step' is for, by parameter 'app', \
+                    'instance' or 'node'";
+        wrong.push(what.to_owned());
+    }
+    if !wrong.is_empty() {
+        return Err(Error::Argument(wrong.join("; ")));
+    }
+    if asked.is_all() {
+        // One may have been missed.
+        (asked.query.first, asked.query.step, asked.query.count) = (last.saturating_sub(2), 3, 1);
+        return Ok(asked);
+    }
+    let since_ms = since.and_then(|it| it.1).map_or(now.0.saturating_sub(SINCE_MS), |ns| ns / 1_000_000);
+    let first = (since_ms / MEASURED_EVERY_MS).clamp(last.saturating_sub(MEASUREMENTS_KEPT - 1), last);
+    let step = step.and_then(|it| it.1).unwrap_or_else(|| (last - first + 1).div_ceil(VALUES));
+    // At the same places each time, so that who asks again is told the same.
+    let first = first / step * step;
+    (asked.query.first, asked.query.step) = (first, step as u32);
+    asked.query.count = ((last - first) / step + 1) as u32;
+    Ok(asked)
+}
+
+/// So many measurements: `15s` is three.
+fn step(text: &str) -> Option<u64> {
+    let number = text.trim_end_matches(|it: char| it.is_ascii_alphabetic());
+    let unit_ms = match &text[number.len()..] {
+        "s" | "" => 1_000,
+        "m" => 60_000,
+        "h" => 3_600_000,
+        _ => return None,
+    };
+    let ms = number.parse::<u64>().ok()?.checked_mul(unit_ms)?;
+    let step = ms / MEASURED_EVERY_MS;
+    (ms.is_multiple_of(MEASURED_EVERY_MS) && (1..=MEASUREMENTS_KEPT).contains(&step)).then_some(step)
+}
+
+/// The nodes that are to be asked, and those that should be and cannot. What is gone may have run on any node, so in a
+/// cluster of ordinary size all are asked.
+fn whom_to_ask(asked: &Asked, state: &State, answering: &[NodeId]) -> (Vec<NodeId>, Vec<NodeId>) {
+    let StatsQuery { apps, instances, .. } = &asked.query;
+    let wanted: BTreeSet<NodeId> = if !asked.nodes.is_empty() {
+        asked.nodes.iter().cloned().collect()
+    } else if asked.is_all() || answering.len() <= ASKED_MAX {
+        state.nodes().filter(|it| !it.is_lost()).map(|it| it.id().clone()).collect()
+    } else {
+        let of_apps = apps.iter().filter_map(|it| state.app(it)).flat_map(|it| state.instances_of(it));
+        let named = instances.iter().filter_map(|it| state.instance(*it));
+        of_apps.chain(named).map(|it| it.node.clone()).collect()
+    };
+    wanted.into_iter().partition(|it| answering.contains(it))
+}
+
+fn print(gathered: Gathered, asked: &Asked) -> v3::Usage {
+    let query = &asked.query;
+    let total = together(&gathered.used, query);
+    let total = total.iter().enumerate().filter(|it| *it.1 != Together::default());
+    let total = total.map(|(at, it)| v3::Used {
+        instances: Some(it.instances),
+        failures: Some(it.failures),
+        cpus_asked: Some(Number(it.cpu_milli as f64 / 1000.0)),
+        memory_limit_bytes: it.memory_limit_bytes,
+        ..measured(it.used, at, query)
+    });
+    let total = total.collect();
+    let mut used = gathered.used;
+    // Those that run, then those that ended last.
+    used.sort_by_key(|(_, it)| Reverse((it.ended_ms.is_none(), it.ended_ms, it.instance)));
+    let n_told = if asked.is_all() { used.len() } else { used.len().min(INSTANCES_MAX) };
+    let left_out = (used.len() - n_told) as u32;
+    let notices = gathered.failed.into_iter().map(|(node, reason)| v3::UsageNotice {
+        message: format!("what instances on node {node} use is missing: {reason}"),
+        node: node.to_string(),
+    });
+    v3::Usage {
+        step: u64::from(query.step) * MEASURED_EVERY_MS / 1_000,
+        total,
+        instances: used.into_iter().take(n_told).map(|(node, it)| instance(&node, it, query)).collect(),
+        left_out,
+        notices: notices.collect(),
+    }
+}
+
+fn instance(node: &NodeId, it: InstanceUse, query: &StatsQuery) -> v3::InstanceUsage {
+    let values = (0..query.count as usize).map(|at| (at, value_of(&it.used, at)));
+    let values = values.filter(|(_, used)| *used != Usage::default());
+    v3::InstanceUsage {
+        values: values.map(|(at, used)| measured(used, at, query)).collect(),
+        instance: to_wire::task_id(&it.app, it.instance),
+        app: it.app.to_string(),
+        node: node.to_string(),
+        slot: it.slot,
+        cpus_asked: Number(it.cpu_milli as f64 / 1000.0),
+        memory_limit_bytes: it.memory_limit_bytes,
+        ended_at: it.ended_ms.map(|it| time::print(Timestamp(it))),
+        failed: it.failed,
+        missing: it.missing,
+    }
+}
+
+fn measured(used: Usage<Option<u64>>, at: usize, query: &StatsQuery) -> v3::Used {
+    let measurement = query.first + at as u64 * u64::from(query.step);
+    let millionths = |it: Option<u64>| it.map(|it| Number(it as f64 / 1e6));
+    v3::Used {
+        time: time::print(Timestamp(measurement * MEASURED_EVERY_MS)),
+        cpus: millionths(used.cpu_micro),
+        waiting: millionths(used.waiting_micro),
+        memory_bytes: used.memory_bytes,
+        oom_kills: used.oom_kills,
+        received_bytes_per_second: used.received_bytes,
+        sent_bytes_per_second: used.sent_bytes,
+        read_bytes_per_second: used.read_bytes,
+        written_bytes_per_second: used.written_bytes,
+        ..v3::Used::default()
+    }
+}

@@ -1,0 +1,48 @@
+//! `/v2/eventSubscriptions`: who has events posted to itself.
+
+use crate::context::Api;
+use crate::shared::callbacks::Refused;
+use crate::transport::error::Error;
+use crate::transport::handlers::ok;
+use crate::transport::request::Request;
+use axum::response::Response;
+use control::ControlPlane;
+use wire::time;
+use wire::v2::{CallbackUrls, Event, EventBody};
+
+/// `GET /v2/eventSubscriptions`
+pub(crate) fn list(api: &Api) -> Result<Response, Error> {
+    ok(&CallbackUrls { callback_urls: api.callbacks.urls() })
+}
+
+/// `POST /v2/eventSubscriptions?callbackUrl=`
+pub(crate) fn add(api: &Api, request: &Request) -> Result<Response, Error> {
+    let url = url(request)?;
+    api.callbacks.add(api.source(), &api.config.event_callbacks, url).map_err(|refused| match refused {
+        Refused::NoUrl(_) => Error::Argument(refused.to_string()),
+        Refused::NotAllowed(_) | Refused::TooMany => Error::Forbidden(refused.to_string()),
+    })?;
+    let body = EventBody::SubscribeEvent { client_ip: request.peer.clone(), callback_url: url.to_owned() };
+    tell(api, body)
+}
+
+/// `DELETE /v2/eventSubscriptions?callbackUrl=`; one that is not there is no error, as in Marathon.
+pub(crate) fn remove(api: &Api, request: &Request) -> Result<Response, Error> {
+    let url = url(request)?;
+    api.callbacks.remove(url);
+    let body = EventBody::UnsubscribeEvent { client_ip: request.peer.clone(), callback_url: url.to_owned() };
+    tell(api, body)
+}
+
+fn url(request: &Request) -> Result<&str, Error> {
+    let missing =
+        || Error::Argument("parameter 'callbackUrl' is missing: say which URL events are posted to".to_owned());
+    request.query.first("callbackUrl").filter(|it| !it.is_empty()).ok_or_else(missing)
+}
+
+/// Answers with the event that tells others of it.
+fn tell(api: &Api, body: EventBody) -> Result<Response, Error> {
+    // Nobody may be reading.
+    api.notify(body.clone());
+    ok(&Event { timestamp: time::print(api.control.now()), body })
+}

@@ -1,0 +1,4 @@
+//! Secrets and run policies.
+
+pub(crate) mod run_policies;
+pub(crate) mod secrets;

@@ -1,0 +1,192 @@
+//! The cluster itself: nodes, leader, info, and what monitoring asks.
+
+use crate::context::Api;
+use crate::shared::metrics;
+use crate::transport::error::{Error, Missing, json};
+use crate::transport::handlers::ok;
+use crate::transport::proxy;
+use crate::transport::request::Request;
+use axum::body::Body;
+use axum::response::{IntoResponse, Response};
+use cluster::{Command, Rejected, Settings};
+use control::{ControlPlane, Freshness, SubmitError};
+use http::{HeaderValue, StatusCode, header};
+use prometheus::proto::MetricFamily;
+use wire::{to_wire, v2, v3};
+
+/// The Marathon whose API this is: clients compare it.
+const MARATHON_VERSION: &str = "1.11.24";
+/// How many versions of an app are kept.
+const VERSIONS_KEPT: u32 = 50;
+
+/// `GET /ping`
+pub(crate) fn ping(request: &Request) -> Response {
+    let (kind, text) = if request.accepts("text/plain") {
+        ("text/plain", "pong")
+    } else if request.accepts("text/html") {
+        ("text/html", "pong")
+    } else if request.accepts("application/json") {
+        ("application/json", "\"pong\"")
+    } else {
+        return StatusCode::NO_CONTENT.into_response();
+    };
+    typed(kind, text.to_owned())
+}
+
+/// `GET /ready`: whether this member can answer. One that is cut off from most others has no leader after a second or two,
+/// and answers `/ping` all the same.
+pub(crate) fn ready(api: &Api) -> Result<Response, Error> {
+    match api.control.leadership().leader_http {
+        Some(leader) => ok(&v2::LeaderInfo { leader }),
+        None => Err(SubmitError::Unavailable { why: "it knows no leader".to_owned() }.into()),
+    }
+}
+
+/// `GET /metrics`: the registry's, and gauges of this member's state. In Marathon's JSON, but for clients that ask for
+/// text, as Prometheus does.
+pub(crate) async fn metrics(api: &Api, request: &Request) -> Response {
+    let wants_text = request.named(&["text/plain", "text/*", "application/openmetrics-text"]);
+    let families = gathered(api).await;
+    if wants_text > request.named(&["application/json"]) {
+        text(&families)
+    } else {
+        json(StatusCode::OK, &metrics::to_json(&families))
+    }
+}
+
+/// `GET /metrics/prometheus`: the same, always as text.
+pub(crate) async fn metrics_as_text(api: &Api) -> Response {
+    text(&gathered(api).await)
+}
+
+async fn gathered(api: &Api) -> Vec<MetricFamily> {
+    let mut families = api.metrics.gather();
+    if let Ok(state) = api.control.view(Freshness::Local).await {
+        families.extend(metrics::of_state(&state, api.control.held().as_ref(), api.control.moment()));
+    }
+    families
+}
+
+fn text(families: &[MetricFamily]) -> Response {
+    typed("text/plain; version=0.0.4", metrics::print(families))
+}
+
+fn typed(kind: &'static str, text: String) -> Response {
+    let mut response = Response::new(Body::from(text));
+    response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
+    response
+}
+
+/// `GET /v2/info`
+pub(crate) async fn info(api: &Api) -> Response {
+    let leadership = api.control.leadership();
+    let state = api.control.view(Freshness::Local).await.ok();
+    let cluster = state.as_ref().map(|it| it.cluster().to_string());
+    let service_ports = state.map_or_else(Settings::default, |it| it.settings().clone()).service_ports;
+    let (host, port) = leadership.this_http.rsplit_once(':').unwrap_or((&leadership.this_http, ""));
+    let port = port.parse().unwrap_or(0);
+    let (http_port, https_port) = if api.config.is_secure { (0, port) } else { (port, 0) };
+    let info = v2::Info {
+        name: "marathon".to_owned(),
+        version: MARATHON_VERSION.to_owned(),
+        buildref: format!("ekiden {}", api.config.version),
+        elected: leadership.leader_http.is_some(),
+        leader: leadership.leader_http.clone(),
+        framework_id: cluster,
+        marathon_config: v2::MarathonConfig {
+            framework_name: "ekiden".to_owned(),
+            ha: !api.control.others().is_empty(),
+            checkpoint: true,
+            hostname: host.to_owned(),
+            local_port_min: service_ports.first,
+            // As Marathon's, it is the first that is not chosen any more.
+            local_port_max: service_ports.last.saturating_add(1),
+            mesos_role: "*".to_owned(),
+            mesos_bridge_name: "bridge".to_owned(),
+            leader_proxy_connection_timeout_ms: proxy::CONNECT_TIMEOUT.as_millis() as u64,
+            leader_proxy_read_timeout_ms: proxy::ANSWER_TIMEOUT.as_millis() as u64,
+            webui_url: leadership.leader_http.as_ref().map(|it| format!("{}/ui/", api.url_of(it))),
+            ..v2::MarathonConfig::default()
+        },
+        zookeeper_config: v2::ZooKeeperConfig { zk_max_versions: VERSIONS_KEPT, ..v2::ZooKeeperConfig::default() },
+        http_config: v2::HttpConfig { http_port, https_port },
+    };
+    json(StatusCode::OK, &info)
+}
+
+/// `GET /v2/leader`
+pub(crate) fn leader(api: &Api) -> Result<Response, Error> {
+    match api.control.leadership().leader_http {
+        Some(leader) => ok(&v2::LeaderInfo { leader }),
+        None => Err(Error::NotFound(Missing::Other, "There is no leader".to_owned())),
+    }
+}
+
+/// `DELETE /v2/leader?backup=&restore=`: another member leads from now on. There is nothing to back up into or to
+/// restore from; the parameters are checked as Marathon does, and have no effect.
+pub(crate) async fn abdicate(api: &Api, request: &Request) -> Result<Response, Error> {
+    for name in ["backup", "restore"] {
+        if let Some(uri) = request.query.first(name).filter(|it| !is_uri(it)) {
+            let uri = uri.escape_debug();
+            return Err(Error::Argument(format!("parameter '{name}' must be a URI, it is '{uri}'")));
+        }
+    }
+    api.control.abdicate().await?;
+    tracing::info!(by = request.peer, "leadership was given up on request");
+    ok(&v2::Message { message: "Leadership abdicated".to_owned() })
+}
+
+/// Whether a text names a place: a scheme, a colon, and something behind it.
+fn is_uri(text: &str) -> bool {
+    let Some((scheme, rest)) = text.split_once(':') else { return false };
+    scheme.starts_with(|it: char| it.is_ascii_alphabetic())
+        && scheme.chars().all(|it| it.is_ascii_alphanumeric() || matches!(it, '+' | '-' | '.'))
+        && !rest.is_empty()
+        && rest.chars().all(|it| it.is_ascii_graphic())
+}
+
+/// `GET /v2/plugins`: there are none, and Marathon's web UI insists on being told.
+pub(crate) fn plugins() -> Response {
+    json(StatusCode::OK, &v2::PluginList::default())
+}
+
+/// `GET /v3/nodes`
+pub(crate) async fn nodes(api: &Api) -> Result<Response, Error> {
+    let state = api.state().await?;
+    let held = api.control.held();
+    let nodes = state.nodes().map(|it| to_wire::node(&state, held.as_ref(), it, false)).collect();
+    ok(&v3::NodeList { nodes, breaker: to_wire::breaker(&state, held) })
+}
+
+/// `GET /v3/nodes/{node}`
+pub(crate) async fn node(api: &Api, request: &Request) -> Result<Response, Error> {
+    let id = request.node()?;
+    let state = api.state().await?;
+    let node = state.node(&id).ok_or_else(|| Rejected::NoNode { node: id.clone() })?;
+    ok(&to_wire::node(&state, api.control.held().as_ref(), node, true))
+}
+
+/// `DELETE /v3/nodes/{node}`: forgets a lost node and all that was on it.
+pub(crate) async fn delete_node(api: &Api, request: &Request) -> Result<Response, Error> {
+    let node = request.node()?;
+    api.submit(request, Command::RemoveNode { node }).await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+/// `GET /v3/apps/{id}/versions`: pods have such as well.
+pub(crate) async fn versions(api: &Api, request: &Request) -> Result<Response, Error> {
+    let id = request.app()?;
+    let state = api.state().await?;
+    let app = state.live_app(&id).ok_or_else(|| Error::no_app(&id))?;
+    ok(&v3::VersionList {
+        versions: app.versions.values().rev().map(|it| to_wire::version_info(&state, app, it)).collect(),
+    })
+}
+
+/// `GET /v3/snapshot`: all that is known, as a file.
+pub(crate) async fn snapshot(api: &Api) -> Result<Response, Error> {
+    let (_, bytes) = api.snapshot().await?;
+    let mut response = Response::new(Body::from(bytes));
+    response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
+    Ok(response)
+}

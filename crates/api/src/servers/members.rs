@@ -1,0 +1,99 @@
+//! `GET /v3/members`: how the members are, each as it says itself. It needs no leader: it is asked when there is none.
+
+use crate::context::Api;
+use crate::shared::backups::Backups;
+use crate::transport::error::{Error, Missing};
+use crate::transport::handlers::ok;
+use crate::transport::request::Request;
+use axum::response::{IntoResponse as _, Response};
+use cluster::Command;
+use control::{ControlPlane, Freshness};
+use futures::future::join_all;
+use http::{HeaderMap, StatusCode};
+use wire::{time, v3};
+
+/// `GET /v3/members?own=`
+pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
+    let mut members = vec![own(api).await];
+    if !request.query.flag("own", false)? {
+        let others = api.control.others();
+        members.extend(join_all(others.iter().map(|it| other(api, it, &request.headers))).await);
+    }
+    // Who is to be removed is mostly one who does not answer.
+    if let Ok(state) = api.control.view(Freshness::Local).await {
+        let number = |address: &str| state.members().iter().find(|(_, it)| it.http == address).map(|(id, _)| *id);
+        for member in &mut members {
+            member.id = member.id.or_else(|| number(&member.address));
+        }
+    }
+    members.sort_by(|a, b| a.address.cmp(&b.address));
+    compare(&mut members);
+    ok(&v3::MemberList { members })
+}
+
+/// `DELETE /v3/members/{member}`: one that goes for good.
+pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Error> {
+    let name = &request.params.name;
+    let unknown = || Error::NotFound(Missing::Other, format!("There is no member '{}'", name.escape_debug()));
+    let member = name.parse().map_err(|_| unknown())?;
+    api.submit(request, Command::RemoveMember { member }).await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+async fn own(api: &Api) -> v3::Member {
+    let leadership = api.control.leadership();
+    let state = api.control.member().await;
+    let mib = |bytes: u64| wire::v2::Number((bytes >> 20) as f64);
+    let status = match (leadership.leading, &leadership.leader_http) {
+        (true, _) => "leading",
+        (false, Some(_)) => "following",
+        (false, None) => "leaderless",
+    };
+    v3::Member {
+        address: leadership.this_http,
+        id: Some(state.id),
+        status: status.to_owned(),
+        reason: None,
+        state: Some(v3::MemberState {
+            id: state.id,
+            role: if state.votes { "voter" } else { "learner" }.to_owned(),
+            version: api.config.version.clone(),
+            time: time::print(api.control.now()),
+            clock_ahead_ms: state.clock_ahead_ms,
+            term: state.term,
+            applied: state.applied,
+            behind: 0,
+            data_dir: state.data_dir,
+            disk_free: state.disk.map(|it| mib(it.0)),
+            disk_size: state.disk.map(|it| mib(it.1)),
+            disk_full: state.is_full,
+            backup: api.backups.as_ref().map(Backups::state),
+        }),
+    }
+}
+
+async fn other(api: &Api, address: &str, asker: &HeaderMap) -> v3::Member {
+    let asked = api.proxy.ask(address, "/v3/members?own=true", asker).await;
+    let read = asked.and_then(|text| serde_json::from_slice::<v3::MemberList>(&text).map_err(|it| it.to_string()));
+    let told = read.and_then(|mut it| it.members.pop().ok_or_else(|| "it says nothing of itself".to_owned()));
+    match told {
+        // By the address that the others know it by.
+        Ok(member) => v3::Member { address: address.to_owned(), ..member },
+        Err(reason) => v3::Member {
+            address: address.to_owned(),
+            id: None,
+            status: "unreachable".to_owned(),
+            reason: Some(reason),
+            state: None,
+        },
+    }
+}
+
+/// Says of each how far it is behind.
+fn compare(members: &mut [v3::Member]) {
+    let states = || members.iter().filter_map(|it| it.state.as_ref());
+    let most = states().map(|it| it.applied).max().unwrap_or_default();
+    for it in members.iter_mut().filter_map(|it| it.state.as_mut()) {
+        it.behind = most - it.applied;
+    }
+}

@@ -1,0 +1,108 @@
+//! Makes snapshots: for who asks for one, and for the directory in which this member keeps them.
+
+use crate::context::Api;
+use crate::shared::backups::{AGAIN, Backup, is_past};
+use crate::transport::error::Error;
+use cluster::ClusterId;
+use control::snapshot;
+use control::{ControlPlane, Freshness};
+use link::causes::with_causes;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// It is looked so often whether one is due.
+const LOOK: Duration = Duration::from_secs(1);
+
+impl Api {
+    /// All that is known, with everything that was acknowledged before, as a file; and its last entry.
+    ///
+    /// # Errors
+    /// No majority answers.
+    pub(crate) async fn snapshot(&self) -> Result<(u64, Vec<u8>), Error> {
+        let (state, config, now) = (self.state().await?, Arc::clone(&self.config), self.control.now());
+        let write = move || (state.index(), snapshot::write(&state, &config.cluster, &config.version, now));
+        tokio::task::spawn_blocking(write).await.map_err(|_| Error::Panicked)
+    }
+
+    /// Writes backups as long as this member runs, where that is wanted. One that could not be taken to all its places is
+    /// tried again as it is, until the next is due: a failure makes no new ones, which would push older ones out.
+    pub async fn keep_backups(self) {
+        let Some(backups) = self.backups.clone() else { return };
+        // A member that has just come, or begun, has nothing to save yet.
+        let cluster = loop {
+            match self.control.view(Freshness::Local).await.map(|it| it.cluster()) {
+                Ok(it) if it != ClusterId::default() => break it,
+                _ => tokio::time::sleep(LOOK).await,
+            }
+        };
+        let backups = backups.of(cluster, self.control.member().await.id);
+        let (mut made, mut left, mut tried) = (backups.look().await, None::<Backup>, None);
+        loop {
+            let now = self.control.now();
+            let may_try = tried.is_none_or(|it| is_past(it, AGAIN, now));
+            let is_due = may_try && backups.is_due(made, now);
+            if is_due || (may_try && left.is_some()) {
+                let kept = async {
+                    if is_due {
+                        let (index, bytes) = self.snapshot().await.map_err(|it| with_causes(&it))?;
+                        left = Some(backups.make(now, index, bytes));
+                        made = now;
+                    }
+                    let Some(it) = &mut left else { return Ok(made) };
+                    backups.keep(it).await.map(|()| it.at)
+                };
+                let kept = kept.await;
+                tried = kept.is_err().then_some(now);
+                if kept.is_ok() {
+                    left = None;
+                }
+                backups.note(kept);
+            }
+            tokio::time::sleep(LOOK).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::context::Config;
+    use crate::shared::backups::Schedule;
+    use crate::shared::metrics::HttpMetrics;
+    use crate::testing::Fake;
+    use crate::transport::user::new_token;
+    use std::fs;
+    use tokio_util::sync::CancellationToken;
+
+    #[tokio::test]
+    async fn a_directory_that_is_not_there_is_told_and_not_made() {
+        let directory = std::env::temp_dir().join(new_token().unwrap());
+        let then = ["cp", "{file}", "{file}.copy"].map(str::to_owned).to_vec();
+        let place = Some(directory.clone());
+        let schedule = Schedule { every: Duration::from_hours(1), directory: place, bucket: None, keep: 2, then };
+        let config = Config { backup: Some(schedule), ..Config::default() };
+        let metrics = HttpMetrics::register(&prometheus::Registry::new()).unwrap();
+        let api = Api::new(Fake::new(), config, metrics, CancellationToken::new());
+        let backups = api.backups.clone().unwrap();
+        let running = tokio::spawn(api.clone().keep_backups());
+        while backups.state().problem.is_none() {
+            tokio::task::yield_now().await;
+        }
+        running.abort();
+        assert!(backups.state().last.is_none() && !directory.exists());
+
+        fs::create_dir(&directory).unwrap();
+        let running = tokio::spawn(api.keep_backups());
+        while backups.state().last.is_none() {
+            tokio::task::yield_now().await;
+        }
+        running.abort();
+        assert_eq!(backups.state().problem, None);
+        let files: Vec<_> = fs::read_dir(&directory).unwrap().map(|it| it.unwrap().path()).collect();
+        assert_eq!(files.len(), 2, "and the one that the command made of it");
+        for file in files {
+            assert_eq!(snapshot::read(&fs::read(file).unwrap()).unwrap().head.cluster, "ekiden");
+        }
+        fs::remove_dir_all(directory).unwrap();
+    }
+}

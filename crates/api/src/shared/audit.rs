@@ -1,0 +1,187 @@
+//! Who changed something, or was not let: the member that did it, or refused it, writes it down, a line each.
+//!
+//! Each line ends with a sum of itself and of the line before, so that one that was changed, taken out or put in shows.
+//! Whoever may write the file can write all that follows anew as well; who minds has the lines shipped as they come.
+
+use crate::shared::journal::Journal;
+use cluster::Sum;
+use control::sum_of;
+use std::collections::VecDeque;
+use std::iter;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+use wire::v3::AuditEntry;
+
+/// So many wait for the disk. More are left out, and counted: nobody waits for a log.
+const WAITING_MAX: usize = 4096;
+/// So much that strangers were refused is written down each minute; whoever tries all day fills no disk.
+const STRANGERS_PER_MINUTE: u32 = 60;
+
+/// Before the sum of a line.
+const SUM: &str = ",\"sum\":\"";
+
+/// Writes down who did what. A clone writes to the same files.
+#[derive(Clone, Debug)]
+pub(crate) struct Audit {
+    journal: Journal,
+    entries: SyncSender<AuditEntry>,
+    left_out: Arc<AtomicU64>,
+    strangers: Arc<Mutex<(Option<Instant>, u32)>>,
+}
+
+impl Audit {
+    pub(crate) fn new(dir: PathBuf) -> Self {
+        let journal = Journal::new(dir, "audit");
+        let (entries, received) = sync_channel(WAITING_MAX);
+        let own = journal.clone();
+        // It ends with the last sender. Without it, all is left out and counted.
+        let _ = std::thread::Builder::new().name("audit".to_owned()).spawn(move || keep(&own, &received));
+        Self { journal, entries, left_out: Arc::default(), strangers: Arc::default() }
+    }
+
+    /// Has it written down.
+    pub(crate) fn note(&self, entry: AuditEntry) {
+        if entry.user.is_none() && matches!(entry.status, 401 | 403 | 500..) && !self.has_room_for_a_stranger() {
+            self.left_out.fetch_add(1, Ordering::Relaxed);
+            return;
+        }
+        let n = self.left_out.swap(0, Ordering::Relaxed);
+        let left_out = (n > 0).then_some(n);
+        if self.entries.try_send(AuditEntry { left_out, ..entry }).is_err() {
+            self.left_out.fetch_add(n + 1, Ordering::Relaxed);
+        }
+    }
+
+    fn has_room_for_a_stranger(&self) -> bool {
+        let mut minute = self.strangers.lock().unwrap_or_else(PoisonError::into_inner);
+        if minute.0.is_none_or(|it| it.elapsed() >= Duration::from_mins(1)) {
+            *minute = (Some(Instant::now()), 0);
+        }
+        minute.1 += 1;
+        minute.1 <= STRANGERS_PER_MINUTE
+    }
+
+    /// The last `n_max` that are wanted, and when something before them was changed, taken out or put in, if it was.
+    pub(crate) fn last(
+        &self,
+        n_max: usize,
+        is_wanted: impl Fn(&AuditEntry) -> bool,
+    ) -> (VecDeque<AuditEntry>, Option<String>) {
+        let (mut last, mut broken, mut chain) = (VecDeque::new(), None, Chain::default());
+        self.journal.read(|line| {
+            let Some((entry, follows)) = chain.read(line) else { return };
+            if !follows {
+                broken = Some(entry.at.clone());
+            }
+            if is_wanted(&entry) {
+                last.push_back(entry);
+                if last.len() > n_max {
+                    last.pop_front();
+                }
+            }
+        });
+        (last, broken)
+    }
+}
+
+/// Writes down what comes, until nobody is left who could send something.
+fn keep(journal: &Journal, entries: &Receiver<AuditEntry>) {
+    let (mut chain, mut fails) = (Chain::default(), false);
+    journal.read(|line| drop(chain.read(line)));
+    while let Ok(first) = entries.recv() {
+        let mut next = chain.clone();
+        let lines: String =
+            iter::once(first).chain(entries.try_iter().take(WAITING_MAX)).map(|it| next.print(&it)).collect();
+        match journal.append(&lines) {
+            Ok(()) => (chain, fails) = (next, false),
+            Err(error) if !fails => {
+                let dir = journal.dir().display();
+                tracing::error!(%error, %dir, "who changes what cannot be written down");
+                fails = true;
+            }
+            Err(_) => {}
+        }
+    }
+}
+
+/// The sum of the last line; nothing before there is one.
+#[derive(Clone, Debug, Default)]
+struct Chain(Option<String>);
+
+impl Chain {
+    fn sum(&self, text: &str) -> String {
+        let Sum(high, low) = sum_of(format!("{}{text}", self.0.as_deref().unwrap_or_default()));
+        format!("{high:016x}{low:016x}")
+    }
+
+    /// The next line.
+    fn print(&mut self, entry: &AuditEntry) -> String {
+        let text = serde_json::to_string(entry).expect("our own types print");
+        let sum = self.sum(&text);
+        let line = format!("{}{SUM}{sum}\"}}\n", text.trim_end_matches('}'));
+        self.0 = Some(sum);
+        line
+    }
+
+    /// What a line says, and whether it belongs behind the one before. What was before the oldest one nobody knows.
+    /// A line that was cut by the end of the machine says nothing.
+    fn read(&mut self, line: &[u8]) -> Option<(AuditEntry, bool)> {
+        let line = std::str::from_utf8(line).ok()?.trim_end();
+        let (text, sum) = line.strip_suffix("\"}")?.rsplit_once(SUM)?;
+        let text = format!("{text}}}");
+        let entry = serde_json::from_str(&text).ok()?;
+        let follows = self.0.is_none() || self.sum(&text) == sum;
+        self.0 = Some(sum.to_owned());
+        Some((entry, follows))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn entry(path: &str) -> AuditEntry {
+        AuditEntry { path: path.to_owned(), status: 200, ..AuditEntry::default() }
+    }
+
+    #[test]
+    fn a_line_that_was_changed_taken_out_or_put_in_shows() {
+        let mut chain = Chain::default();
+        let lines: Vec<String> = ["/a", "/b", "/c"].iter().map(|it| chain.print(&entry(it))).collect();
+        let follow = |lines: &[&str]| {
+            let mut chain = Chain::default();
+            lines.iter().filter_map(|it| chain.read(it.as_bytes())).all(|it| it.1)
+        };
+        let [a, b, c] = [&*lines[0], &*lines[1], &*lines[2]];
+        assert!(follow(&[a, b, c]) && follow(&[b, c]));
+        // The machine ended in the middle of a line, which was written again.
+        assert!(follow(&[a, &b[..b.len() / 2], b, c]));
+        let changed = b.replace("/b", "/x");
+        for lines in [&[a, &*changed, c][..], &[a, c], &[a, b, b, c], &[a, "", c]] {
+            assert!(!follow(lines), "{lines:?}");
+        }
+    }
+
+    #[test]
+    fn strangers_fill_no_disk() {
+        let dir = std::env::temp_dir().join(format!("ekiden-audit-{}", std::process::id()));
+        let audit = Audit::new(dir.clone());
+        for _ in 0..STRANGERS_PER_MINUTE + 7 {
+            audit.note(AuditEntry { status: 401, ..entry("/v2/apps") });
+        }
+        audit.note(entry("/last"));
+        let all = loop {
+            let (all, broken) = audit.last(usize::MAX, |_| true);
+            if all.back().is_some_and(|it| it.path == "/last") {
+                assert_eq!(broken, None);
+                break all;
+            }
+            std::thread::yield_now();
+        };
+        assert_eq!((all.len(), all[all.len() - 1].left_out), (STRANGERS_PER_MINUTE as usize + 1, Some(7)));
+        std::fs::remove_dir_all(dir).unwrap();
+    }
+}

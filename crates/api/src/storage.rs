@@ -1,0 +1,5 @@
+//! Persistent volumes, data snapshots and imports.
+
+pub(crate) mod data;
+pub(crate) mod imports;
+pub(crate) mod volumes;

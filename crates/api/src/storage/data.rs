@@ -1,0 +1,202 @@
+//! Snapshots of apps' data: listed, taken, removed. Agents keep them; a member only asks.
+
+use crate::context::Api;
+use crate::transport::error::{Error, json};
+use crate::transport::handlers::{ok, path_of};
+use crate::transport::request::Request;
+use axum::response::{IntoResponse as _, Response};
+use cluster::{
+    App, Command, Condition, DUMP_LABEL, DataSnapshot, Instance, InstanceId, NodeId, SnapshotName, State, Volume,
+};
+use control::ControlPlane;
+use futures::{StreamExt as _, stream};
+use http::StatusCode;
+use model::protocol::{DataAnswer, DataQuery, DataState, TakeData};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
+use wire::from_wire::{self, DataWish};
+use wire::{to_wire, v3};
+
+/// So many agents are asked at once.
+const ASKED_AT_ONCE: usize = 16;
+
+/// A store that does not say in this time what it has is away.
+const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
+
+/// `GET /v3/data?name=`
+pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
+    let name = request.query.first("name").map(str::parse::<SnapshotName>).transpose();
+    let name = name.map_err(|err| Error::Argument(format!("parameter 'name' {err}")))?;
+    let mut all: BTreeMap<_, (DataSnapshot, DataState, Vec<String>)> = BTreeMap::new();
+    let (mut queried, mut unreachable) = (BTreeSet::new(), Vec::new());
+    for (node, answers) in everywhere(api, &DataQuery::List).await {
+        let snapshots = answers.unwrap_or_else(|reason| {
+            unreachable.push(v3::SilentStore { node: node.to_string(), reason });
+            Vec::new()
+        });
+        for (it, state) in snapshots.into_iter().filter(|it| name.as_ref().is_none_or(|name| it.0.name == name.name)) {
+            let key = (it.taken, it.name.clone());
+            match all.get_mut(&key) {
+                Some(known) if precedence(&known.1) == precedence(&state) => known.2.push(node.to_string()),
+                Some(known) if precedence(&known.1) > precedence(&state) => {}
+                _ => drop(all.insert(key, (it, state, vec![node.to_string()]))),
+            }
+        }
+        queried.insert(node);
+    }
+    // A disconnected node may have the snapshot in its own store, so "there is none" would be a guess.
+    if all.is_empty() {
+        let state = api.recent().await?;
+        let disconnected = state.nodes().filter(|it| !queried.contains(it.id()));
+        let reason = "its agent is not connected";
+        unreachable.extend(disconnected.map(|it| v3::SilentStore { node: it.id().to_string(), reason: reason.into() }));
+    }
+    let snapshots = all.into_values().rev().map(|(it, state, nodes)| to_wire::data(&it, state, nodes)).collect();
+    ok(&v3::DataList { snapshots, unreachable })
+}
+
+/// Decides which state is shown when nodes disagree. A shared store lists a snapshot before its agent has finished.
+const fn precedence(state: &DataState) -> u8 {
+    match state {
+        DataState::Making => 3,
+        DataState::Kept => 2,
+        DataState::Failed(_) => 1,
+        DataState::Broken(_) => 0,
+    }
+}
+
+/// `POST /v3/data`
+pub(crate) async fn take(api: &Api, request: &Request) -> Result<Response, Error> {
+    let wish = from_wire::data(&request.object()?)?;
+    let state = api.state().await?;
+    let app = state.live_app(&wish.app).ok_or_else(|| Error::no_app(&wish.app))?;
+    let place = place(&state, app, &wish)?;
+    if let Some(instance) = place.instance {
+        // Others learn of it first, as of a command that a user runs there.
+        let command = format!("{}{} --name {}", cluster::SNAPSHOT_COMMAND, wish.app, wish.name);
+        api.submit(request, Command::Enter { instance, command }).await?;
+    }
+    let volumes = app.current.spec.run.volumes.iter().filter_map(|it| match it {
+        Volume::Persistent(it) => Some(it.container_path.clone()),
+        _ => None,
+    });
+    let at = api.control.now();
+    let order = TakeData {
+        name: wish.name.clone(),
+        at,
+        app: wish.app.clone(),
+        instance: place.instance,
+        reservation: place.reservation,
+        volumes: volumes.collect(),
+        dump: app.current.spec.policy.labels.get(DUMP_LABEL).cloned(),
+        keep: wish.keep,
+    };
+    let snapshot = DataSnapshot {
+        name: wish.name,
+        taken: at,
+        app: wish.app,
+        volumes: if order.dump.is_some() { Vec::new() } else { order.volumes.clone() },
+        bytes: 0,
+        kept_bytes: 0,
+    };
+    ask(api, &place.node, DataQuery::Take(Box::new(order))).await.map_err(Error::NoData)?;
+    tracing::info!(snapshot = %snapshot.id(), app = %snapshot.app, by = request.peer, "data are to be taken");
+    let nodes = vec![place.node.to_string()];
+    Ok(json(StatusCode::ACCEPTED, &to_wire::data(&snapshot, DataState::Making, nodes)))
+}
+
+/// `DELETE /v3/data/{id}?taken=`: from every store that has it.
+pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Error> {
+    let taken = request.query.first("taken").and_then(|it| it.parse().ok());
+    let taken = taken.ok_or_else(|| {
+        Error::Argument("parameter 'taken' must say when it was, such as 2026-12-24T13:05:00.000Z".to_owned())
+    })?;
+    let name = SnapshotName { name: path_of(request)?, taken: Some(taken) };
+    for (node, answer) in everywhere(api, &DataQuery::Remove(name.clone())).await {
+        answer.map_err(|reason| Error::NoData(format!("it may be left on node {node}: {reason}")))?;
+    }
+    tracing::info!(snapshot = %name, by = request.peer, "a snapshot of data is removed");
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+/// Where data are.
+struct Place {
+    node: NodeId,
+    instance: Option<InstanceId>,
+    reservation: Option<InstanceId>,
+}
+
+/// Where the data are that are wanted. An instance without a volume of its own has what the others have.
+fn place(state: &State, app: &Arc<App>, wish: &DataWish) -> Result<Place, Error> {
+    if app.running_import().is_some() {
+        let id = &app.id;
+        return Err(Error::NoData(format!(
+            "an import into {id} is in progress; wait for it, or run `ekiden data cancel {id}`"
+        )));
+    }
+    let runs = |it: &&Arc<Instance>| it.condition == Condition::Running;
+    let named = wish.instance.as_deref().map(|it| find_instance(state, app, it)).transpose()?;
+    let is_meant = |id: Option<InstanceId>| named.is_none_or(|it| Some(it) == id);
+    let kept = state.active_volumes(app).filter(|it| !it.unused);
+    let kept = kept.filter(|it| is_meant(it.holder)).map(|it| Place {
+        node: it.node.clone(),
+        instance: it.holder.and_then(|it| state.instance(it)).filter(runs).map(|it| it.id),
+        reservation: Some(it.id),
+    });
+    let mut places: Vec<Place> = kept.collect();
+    if places.is_empty() {
+        let running = state.instances_of(app).filter(runs).filter(|it| is_meant(Some(it.id)));
+        places.extend(running.last().map(|it| Place {
+            node: it.node.clone(),
+            instance: Some(it.id),
+            reservation: None,
+        }));
+    }
+    if places.len() > 1 {
+        let ids = places.iter().filter_map(|it| Some(it.instance?.to_string())).collect::<Vec<_>>().join(", ");
+        return Err(Error::NoData(format!("several instances have data of their own: name one of {ids}")));
+    }
+    places.pop().ok_or_else(|| Error::NoData(format!("no instance of {} runs, and none has left any", app.id)))
+}
+
+/// Finds an instance of an app by its task ID, its instance ID, or the end of either, which `task list` prints.
+fn find_instance(state: &State, app: &App, text: &str) -> Result<InstanceId, Error> {
+    let end = to_wire::parse_task_id(text).map_or_else(|_| text.to_owned(), |it| it.1.to_string());
+    let ids = state.instances_of(app).map(|it| it.id);
+    match ids.filter(|it| it.to_string().ends_with(&end)).collect::<Vec<_>>()[..] {
+        [] => Err(Error::no_task(text)),
+        [id] => Ok(id),
+        _ => Err(Error::NoData(format!("'{text}' matches several instances of {}; use a longer ID", app.id))),
+    }
+}
+
+/// Asks all agents that there are.
+pub(crate) async fn everywhere(
+    api: &Api,
+    query: &DataQuery,
+) -> Vec<(NodeId, Result<Vec<(DataSnapshot, DataState)>, String>)> {
+    let asked = stream::iter(api.control.answering()).map(async |node| {
+        let answer = ask(api, &node, query.clone()).await;
+        (node, answer)
+    });
+    asked.buffered(ASKED_AT_ONCE).collect().await
+}
+
+async fn ask(api: &Api, node: &NodeId, query: DataQuery) -> Result<Vec<(DataSnapshot, DataState)>, String> {
+    let mut answers = api.control.data(node, query);
+    let all = async {
+        let mut all = Vec::new();
+        while let Some(answer) = answers.next().await {
+            match answer {
+                DataAnswer::Snapshot(it, state) => all.push((it, state)),
+                DataAnswer::End => break,
+                DataAnswer::Failed { reason } => return Err(reason),
+            }
+        }
+        Ok(all)
+    };
+    let silence = || format!("its agent did not answer within {} s", ANSWERED_WITHIN.as_secs());
+    timeout(ANSWERED_WITHIN, all).await.unwrap_or_else(|_| Err(silence()))
+}

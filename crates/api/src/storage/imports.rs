@@ -1,0 +1,180 @@
+//! Imports: the snapshot is validated here, before any instance is stopped for it.
+
+use super::data;
+use crate::context::Api;
+use crate::transport::error::{Error, Missing, json};
+use crate::transport::handlers::ok;
+use crate::transport::request::Request;
+use axum::response::Response;
+use cluster::{AppId, AppSpec, Command, DataSnapshot, ImportSource, NodeId, RESTORE_LABEL, SnapshotName, VolumeChange};
+use control::ControlPlane;
+use http::StatusCode;
+use model::protocol::{DataQuery, DataState};
+use wire::from_wire::{self, ImportRequest};
+use wire::{to_wire, v3};
+
+/// What each node's store contains, or why it could not be listed.
+type Stores = [(NodeId, Result<Vec<(DataSnapshot, DataState)>, String>)];
+
+/// `GET /v3/imports/{id}`
+pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
+    ok(&latest(api, &app_id(request)?).await?)
+}
+
+/// `POST /v3/imports/{id}`
+pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Error> {
+    let (id, requested) = (app_id(request)?, from_wire::import(&request.object()?)?);
+    let state = api.state().await?;
+    let app = state.live_app(&id).ok_or_else(|| Error::no_app(&id))?;
+    let spec = app.current.spec.clone();
+    if !spec.is_resident() {
+        return Err(Error::NotImportable(format!("{id} has no persistent volume; add one under `volumes` first")));
+    }
+    let name = match requested {
+        ImportRequest::Snapshot(name) => Some(name),
+        ImportRequest::Reset => app.initial_snapshot(),
+        ImportRequest::Empty => None,
+    };
+    let nodes = state.active_volumes(app).filter_map(|it| state.node(&it.node)).filter(|it| it.is_open());
+    let nodes: Vec<NodeId> = nodes.map(|it| it.id().clone()).collect();
+    let base_ids: Vec<_> = state.base_ids(&id).collect();
+    drop(state);
+    let source = match name {
+        Some(name) if !std::iter::once(&id).chain(&base_ids).any(|it| name.is_for(it)) => {
+            let group = name.name.parent();
+            return Err(Error::NotImportable(format!(
+                "snapshot {name} is for apps in {group}; take one with a name in a group that contains {id}"
+            )));
+        }
+        Some(name) => Some(validate(name, &spec, &nodes, &data::everywhere(api, &DataQuery::List).await)?),
+        None => None,
+    };
+    api.submit(request, Command::ChangeVolumes { change: VolumeChange::Import { app: id.clone(), source } }).await?;
+    Ok(json(StatusCode::ACCEPTED, &latest(api, &id).await?))
+}
+
+/// `DELETE /v3/imports/{id}`
+pub(crate) async fn cancel(api: &Api, request: &Request) -> Result<Response, Error> {
+    let id = app_id(request)?;
+    api.submit(request, Command::ChangeVolumes { change: VolumeChange::CancelImport { app: id.clone() } }).await?;
+    ok(&latest(api, &id).await?)
+}
+
+fn app_id(request: &Request) -> Result<AppId, Error> {
+    AppId::parse(&request.params.path).map_err(|error| Error::Argument(format!("invalid app id: {error}")))
+}
+
+async fn latest(api: &Api, id: &AppId) -> Result<v3::Import, Error> {
+    let state = api.state().await?;
+    let app = state.live_app(id).ok_or_else(|| Error::no_app(id))?;
+    let import = app.import.as_ref();
+    let import = import.ok_or_else(|| Error::NotFound(Missing::Other, format!("{id} has had no import")))?;
+    Ok(to_wire::import(&state, app, import))
+}
+
+/// Finds the snapshot and checks that the app can load it on each of `nodes`.
+fn validate(name: SnapshotName, spec: &AppSpec, nodes: &[NodeId], stores: &Stores) -> Result<ImportSource, Error> {
+    let is_named = |it: &DataSnapshot| it.name == name.name && name.taken.is_none_or(|taken| it.taken == taken);
+    let listed = stores.iter().flat_map(|(node, list)| list.iter().flatten().map(move |it| (node, &it.0, &it.1)));
+    let stored = listed.filter(|it| is_named(it.1) && matches!(it.2, DataState::Kept | DataState::Broken(_)));
+    let mut copies: Vec<_> = stored.collect();
+    let newest = copies.iter().map(|it| it.1.taken).max();
+    copies.retain(|it| Some(it.1.taken) == newest);
+    for (node, list) in stores {
+        // A store that cannot be listed may have the snapshot, or a newer one.
+        if let Err(error) = list
+            && (nodes.contains(node) || name.taken.is_none() || copies.is_empty())
+        {
+            return Err(Error::NoData(format!(
+                "cannot list the snapshots on node {node}: {error}; nothing was changed"
+            )));
+        }
+    }
+    let silent = nodes.iter().find(|node| stores.iter().all(|it| it.0 != **node));
+    if silent.is_some() || stores.is_empty() {
+        let agent = silent.map_or("no agent is".to_owned(), |it| format!("the agent of node {it} is not"));
+        return Err(Error::NoData(format!("cannot list the snapshots: {agent} connected; nothing was changed")));
+    }
+    let Some(&(source, snapshot, _)) = copies.first() else {
+        let text =
+            format!("there is no snapshot {name}; nothing was changed. Run `ekiden data list` to see all snapshots");
+        return Err(Error::NotFound(Missing::Other, text));
+    };
+    let damage = copies.iter().filter(|it| nodes.is_empty() || nodes.contains(it.0)).find_map(|it| match it.2 {
+        DataState::Broken(why) => Some(why.clone()),
+        _ => None,
+    });
+    let elsewhere = nodes.iter().find(|node| copies.iter().all(|it| it.0 != *node)).map(|node| {
+        format!("it is stored on node {source}, but the app's volume is on node {node}; configure a shared store")
+    });
+    match damage.or(elsewhere).or_else(|| mismatch(snapshot, spec)) {
+        Some(why) => {
+            Err(Error::NotImportable(format!("cannot import snapshot {}: {why}; nothing was changed", snapshot.id())))
+        }
+        None => Ok(ImportSource { taken: snapshot.taken, requested: name }),
+    }
+}
+
+/// Why an app cannot read a snapshot.
+fn mismatch(snapshot: &DataSnapshot, spec: &AppSpec) -> Option<String> {
+    let id = &spec.id;
+    if snapshot.volumes.is_empty() {
+        let has_command = spec.policy.labels.contains_key(RESTORE_LABEL);
+        return (!has_command).then(|| format!("it is a dump, and {id} has no restore command (`data.restore`)"));
+    }
+    let paths: Vec<&str> = spec.persistent_volumes().map(|it| it.container_path.as_str()).collect();
+    let overlaps = snapshot.volumes.iter().any(|it| paths.contains(&it.as_str()));
+    (!overlaps).then(|| {
+        format!("it contains the volumes [{}], but {id} has [{}]", snapshot.volumes.join(", "), paths.join(", "))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use cluster::{PathId, PersistentVolume, Timestamp, Volume, VolumeMode};
+
+    fn snapshot(taken: u64, volumes: &[&str], state: DataState) -> (DataSnapshot, DataState) {
+        let (name, app) = (PathId::parse("/db").unwrap(), AppId::parse("/db").unwrap());
+        let volumes = volumes.iter().map(ToString::to_string).collect();
+        (DataSnapshot { name, taken: Timestamp(taken), app, volumes, bytes: 1, kept_bytes: 1 }, state)
+    }
+
+    /// Validates for an app with a volume at `/data` on node `n1`.
+    fn check(taken: Option<u64>, stores: &Stores) -> Result<u64, String> {
+        let mut spec = cluster::testing::app("/db", 0);
+        let volume = PersistentVolume { container_path: "/data".to_owned(), size_mib: 1, mode: VolumeMode::Rw };
+        spec.run.volumes = vec![Volume::Persistent(volume)];
+        let name = SnapshotName { name: PathId::parse("/db").unwrap(), taken: taken.map(Timestamp) };
+        validate(name, &spec, &[NodeId::new("n1")], stores).map(|it| it.taken.0).map_err(|it| it.to_string())
+    }
+
+    #[test]
+    fn pins_the_newest_complete_snapshot() {
+        let kept = |taken| snapshot(taken, &["/data"], DataState::Kept);
+        let own = (NodeId::new("n1"), Ok(vec![kept(1), kept(2), snapshot(3, &["/data"], DataState::Making)]));
+        assert_eq!(check(None, std::slice::from_ref(&own)), Ok(2));
+        assert_eq!(check(Some(1), &[own, (NodeId::new("n2"), Err("timeout".to_owned()))]), Ok(1));
+    }
+
+    #[test]
+    fn rejects_every_snapshot_that_cannot_be_loaded() {
+        let on = |node: &str, list| (NodeId::new(node), Ok(list));
+        let failing = |node: &str| (NodeId::new(node), Err("access denied".to_owned()));
+        let kept = |volumes: &[&str]| snapshot(1, volumes, DataState::Kept);
+        let broken = snapshot(2, &[], DataState::Broken("truncated".to_owned()));
+        for (stores, expected) in [
+            (vec![on("n1", vec![])], "there is no snapshot"),
+            (vec![on("n1", vec![kept(&[])])], "no restore command"),
+            (vec![on("n1", vec![kept(&["/other"])])], "the volumes [/other]"),
+            (vec![on("n1", vec![kept(&["/data"]), broken])], "truncated"),
+            (vec![on("n1", vec![]), on("n2", vec![kept(&["/data"])])], "stored on node n2"),
+            (vec![failing("n1")], "access denied"),
+            (vec![on("n1", vec![kept(&["/data"])]), failing("n2")], "access denied"),
+            (vec![on("n2", vec![kept(&["/data"])])], "node n1 is not connected"),
+        ] {
+            let error = check(None, &stores).unwrap_err();
+            assert!(error.contains(expected) && error.contains("nothing was changed"), "{error}");
+        }
+    }
+}

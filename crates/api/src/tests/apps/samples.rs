@@ -1,0 +1,52 @@
+//! App definitions of the kinds that Marathon's documentation and its users have, and what becomes of each.
+
+use crate::tests::world::World;
+use serde_json::{Value, json};
+use wire::testing::samples;
+
+#[tokio::test]
+async fn definitions_as_users_have_them_are_accepted() {
+    let world = World::new();
+    for sample in samples() {
+        let answer = world.ask("POST /v2/apps?strict=true", sample.clone()).await;
+        assert_eq!(answer.status, 201, "{sample}: {}", answer.text);
+        assert!(!answer.text.contains("null"), "{}", answer.text);
+    }
+}
+
+#[tokio::test]
+async fn a_docker_app_without_network_is_on_the_hosts_and_says_so() {
+    let world = World::new();
+    let app = json!({
+        "id": "/a", "container": { "docker": { "image": "x" }, "portMappings": [{ "containerPort": 80 }] },
+    });
+    let answer = world.ask("POST /v2/apps", app).await;
+    assert_eq!(answer.json()["networks"], json!([{ "mode": "host" }]));
+    let warning = answer.header("x-ekiden-warnings");
+    assert!(
+        warning.starts_with("/container/portMappings: port mappings have no effect on the host network"),
+        "{warning}"
+    );
+}
+
+#[tokio::test]
+async fn an_app_changes_its_network() {
+    let world = World::new();
+    world.run(json!({ "id": "/a", "cmd": "x", "container": { "docker": { "image": "x" } } })).await;
+    let answer =
+        world.ask("PATCH /v2/apps/a?strict=true", json!({ "networks": [{ "mode": "container/bridge" }] })).await;
+    assert_eq!(answer.status, 200, "{}", answer.text);
+    world.fake.settle();
+    let read = world.ask("GET /v2/apps/a", Value::Null).await.json()["app"].clone();
+    assert_eq!(read["container"]["portMappings"][0]["containerPort"], 0);
+    assert!(read.get("portDefinitions").is_none());
+    let container = json!({ "docker": { "image": "x", "network": "HOST" } });
+    let answer = world.ask("PUT /v2/apps/a?strict=true", json!({ "container": container, "ports": [0, 0] })).await;
+    assert_eq!(answer.status, 200, "{}", answer.text);
+    world.fake.settle();
+    let read = world.ask("GET /v2/apps/a", Value::Null).await.json()["app"].clone();
+    assert_eq!(
+        (&read["networks"], read["portDefinitions"].as_array().unwrap().len()),
+        (&json!([{ "mode": "host" }]), 2)
+    );
+}

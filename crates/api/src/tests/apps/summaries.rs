@@ -1,0 +1,178 @@
+//! `/v3/apps`: how each app is, in one word, and the little that lists show of it.
+
+use crate::testing::Fake;
+use crate::tests::world::{World, app};
+use cluster::{End, EndKind};
+use model::protocol::Seen;
+use serde_json::{Value, json};
+
+/// The ids of a list, each with its status and reason.
+async fn list(world: &World, query: &str) -> Vec<String> {
+    let answer = world.ask(&format!("GET /v3/apps{query}"), Value::Null).await;
+    assert_eq!(answer.status, 200, "{query}: {}", answer.text);
+    let json = answer.json();
+    let said = |it: &Value| it.as_str().unwrap_or_default().to_owned();
+    let row = |it: &Value| format!("{} {} {}", said(&it["id"]), said(&it["status"]), said(&it["reason"]));
+    json["apps"].as_array().unwrap().iter().map(|it| row(it).trim_end().to_owned()).collect()
+}
+
+/// A running app, one that is too large, a crashing one, a suspended one and a pod.
+async fn mixed() -> World {
+    let world = World::new();
+    let mut web = app("/pay/web", 2);
+    web["labels"] = json!({ "team": "pay", "rule": "x".repeat(300) });
+    world.run(web).await;
+    world.run(app("/off", 0)).await;
+    let pod = json!({
+        "id": "/pay/pod", "scaling": { "kind": "fixed", "instances": 1 },
+        "containers": [{ "name": "a", "image": { "kind": "DOCKER", "id": "side:1" }, "resources": { "cpus": 0.1, "mem": 32 } }],
+    });
+    assert_eq!(world.ask("POST /v2/pods", pod).await.status, 201);
+    world.fake.settle();
+    let mut large = app("/large", 1);
+    large["mem"] = json!(8192);
+    world.ask("POST /v2/apps", large).await;
+    world.ask("POST /v2/apps", app("/crash", 1)).await;
+    for _ in 0..2 {
+        world.fake.plan();
+        let state = world.fake.state();
+        let one = state.instances().find(|it| it.app.as_str() == "/crash" && it.is_wanted()).unwrap().clone();
+        world.fake.report(&one, Fake::seen_running(false));
+        let end = End { kind: EndKind::Failed, exit_code: Some(3), message: "exited with code 3".to_owned() };
+        world.fake.report(&one, Seen::Ended(end));
+        world.fake.report(&one, Seen::Removed);
+        world.fake.pass_ms(10_000);
+    }
+    world
+}
+
+#[tokio::test]
+async fn each_app_and_pod_has_a_word_and_a_reason() {
+    let world = mixed().await;
+    let all = [
+        "/crash crash-looping exit code 3",
+        "/large waiting memory",
+        "/off suspended",
+        "/pay/pod running",
+        "/pay/web running",
+    ];
+    assert_eq!(list(&world, "").await, all);
+    for (query, expect) in [
+        ("?kind=pod", vec![all[3]]),
+        ("?kind=app&group=/pay", vec![all[4]]),
+        ("?group=pay", vec![all[3], all[4]]),
+        ("?group=/none", vec![]),
+        ("?status=waiting", vec![all[1]]),
+        ("?status=waiting,crash-looping&status=suspended", vec![all[0], all[1], all[2]]),
+        ("?label=team%3D%3Dpay", vec![all[4]]),
+        ("?text=SIDE%3A", vec![all[3]]),
+        ("?text=web", vec![all[4]]),
+    ] {
+        assert_eq!(list(&world, query).await, expect, "{query}");
+    }
+    for (query, what) in [
+        ("status=well", "crash-looping"),
+        ("kind=task", "app or pod"),
+        ("group=A", "'group'"),
+        ("label=a=", "selector"),
+    ] {
+        let answer = world.ask(&format!("GET /v3/apps?{query}"), Value::Null).await;
+        assert_eq!(answer.status, 422, "{query}: {}", answer.text);
+        assert!(answer.text.contains(what), "{query}: {}", answer.text);
+    }
+}
+
+#[tokio::test]
+async fn one_app_is_shown_with_all_that_a_page_needs() {
+    let world = mixed().await;
+    let mut crash = world.ask("GET /v3/apps/crash", Value::Null).await.json();
+    for name in ["since", "nextRetryAt", "version", "configuredAt", "deployment"] {
+        let text = crash.as_object_mut().unwrap().remove(name);
+        assert!(text.is_none_or(|it| it.is_string()), "{name}");
+    }
+    for name in ["at", "task", "node", "version"] {
+        assert!(crash["lastFailure"].as_object_mut().unwrap().remove(name).is_some_and(|it| it.is_string()), "{name}");
+    }
+    assert_eq!(
+        crash,
+        json!({
+            "id": "/crash", "kind": "app", "status": "crash-looping", "reason": "exit code 3", "restarts": 2, "waits": true,
+            "instances": {
+                "wanted": 1, "missing": 1, "staged": 0, "running": 0, "healthy": 0, "unhealthy": 0, "lost": 0, "checked": true,
+            },
+            "cpus": 0.1, "mem": 32, "image": "nginx:1.25", "labels": {},
+            "lastFailure": { "message": "exited with code 3; its last health check: 503 Service Unavailable" },
+        })
+    );
+    let web = world.ask("GET /v3/apps/pay/web", Value::Null).await.json();
+    assert_eq!(web["labels"]["rule"].as_str().map(str::len), Some(300), "alone it is shown whole");
+    let listed = world.ask("GET /v3/apps?text=web", Value::Null).await.json();
+    assert_eq!(listed["apps"][0]["labels"], json!({ "team": "pay" }));
+    assert_eq!(world.ask("GET /v3/apps/none", Value::Null).await.status, 404);
+}
+
+#[tokio::test]
+async fn only_instances_of_an_earlier_definition_are_outdated() {
+    let world = World::new();
+    world.run(app("/web", 1)).await;
+    let summary = async || world.ask("GET /v3/apps/web", Value::Null).await.json();
+    let patch = async |body: Value| assert_eq!(world.ask("PATCH /v2/apps/web", body).await.status, 200);
+    let first = summary().await["version"].clone();
+
+    patch(json!({ "instances": 2 })).await;
+    world.fake.settle();
+    let scaled = summary().await["version"].clone();
+    patch(json!({ "labels": { "team": "pay" } })).await;
+    world.fake.settle();
+    let labelled = summary().await;
+    assert_eq!((labelled.get("outdatedVersions"), labelled.get("runningImages")), (None, None));
+
+    patch(json!({ "container": { "docker": { "image": "nginx:bad" } } })).await;
+    let updating = summary().await;
+    assert_eq!(updating["outdatedVersions"], json!([first, scaled]));
+    assert_eq!(updating["runningImages"], json!(["nginx:1.25"]));
+    assert_eq!((labelled["instances"].get("outdated"), &updating["instances"]["outdated"]), (None, &json!(2)));
+
+    let rollback = format!("POST /v3/deployments/{}/rollback", updating["deployment"].as_str().unwrap());
+    assert_eq!(world.ask(&rollback, Value::Null).await.status, 202);
+    world.fake.settle();
+    assert_eq!(summary().await.get("outdatedVersions"), None);
+
+    assert_eq!(world.ask("POST /v2/apps/web/restart", Value::Null).await.status, 200);
+    let restarting = summary().await;
+    assert_eq!(restarting["outdatedVersions"], json!([first, scaled]));
+    assert_eq!(restarting.get("runningImages"), None);
+}
+
+#[tokio::test]
+async fn the_queue_and_the_status_name_the_same_time() {
+    let world = mixed().await;
+    let queue = world.ask("GET /v2/queue", Value::Null).await.json();
+    let queue = queue["queue"].as_array().unwrap();
+    assert!(!queue.is_empty());
+    for it in queue {
+        let app = it["app"]["id"].as_str().unwrap();
+        let summary = world.ask(&format!("GET /v3/apps{app}"), Value::Null).await.json();
+        assert_eq!((&it["since"], &it["count"]), (&summary["since"], &summary["instances"]["missing"]), "{app}");
+    }
+}
+
+#[tokio::test]
+async fn an_app_blocked_by_its_release_command_reports_the_previous_image() {
+    let world = World::new();
+    world
+        .fake
+        .apply(cluster::Principal::Leader, cluster::Command::Raise { level: cluster::state::level::LEVEL })
+        .unwrap();
+    world.run(app("/web", 1)).await;
+    let summary = async || world.ask("GET /v3/apps/web", Value::Null).await.json();
+    let image = json!({ "docker": { "image": "nginx:new" } });
+    let update = json!({ "container": image, "labels": { "EKIDEN_RELEASE_EXEC": "migrate" } });
+    assert_eq!(world.ask("PATCH /v2/apps/web", update).await.status, 200);
+    let cancel = format!("DELETE /v2/deployments/{}?force=true", summary().await["deployment"].as_str().unwrap());
+    assert_eq!(world.ask(&cancel, Value::Null).await.status, 202);
+
+    let blocked = summary().await;
+    assert!(blocked["reason"].as_str().unwrap().contains("has not succeeded"), "{blocked}");
+    assert_eq!((&blocked["runningImages"], &blocked["instances"]["outdated"]), (&json!(["nginx:1.25"]), &json!(1)));
+}

@@ -1,0 +1,267 @@
+//! Who may ask for what, and what he is answered: every route, every role, inside and outside of the scope.
+
+use crate::auth::access::{Access, rule};
+use crate::context::Config;
+use crate::router::routes::{Endpoint, ROUTES, Route};
+use crate::testing::Fake;
+use crate::tests::world::{World, app};
+use cluster::{Command, PathId, Principal, Role, TokenTerms};
+use control::sum_of;
+use serde_json::{Value, json};
+
+/// Stands in everything that those of `/pay` may not see.
+const CANARY: &str = "canary7f3a";
+
+/// The token of who has this role in this scope.
+fn token(role: Role, scope: &str) -> String {
+    format!("{role} of {scope}")
+}
+
+/// Two teams, each with an app, and a token for each role in each scope.
+async fn world() -> World {
+    let world = World::new();
+    for id in ["/pay/api", "/canary7f3a/api"] {
+        let mut it = app(id, 1);
+        it["env"] = json!({ "TEAM": id });
+        world.run(it).await;
+    }
+    for scope in ["/", "/pay"] {
+        for role in Role::ALL.into_iter().rev() {
+            let (name, scope) = (token(role, scope), PathId::parse(scope).unwrap());
+            let terms =
+                TokenTerms { sum: sum_of(&name), name, role, scope, for_ms: None, replaces: false, of_login: false };
+            world.fake.apply(Principal::Leader, Command::AddToken { terms }).unwrap();
+        }
+    }
+    world
+}
+
+/// A request that a route takes, about this app and its group.
+fn request(world: &World, route: &Route, group: &str) -> (String, Value) {
+    let state = world.fake.state();
+    let app = format!("{group}/api");
+    let of_app = |it: &str| it == format!("/{app}");
+    let task = state.instances().find(|it| of_app(it.app.as_str())).map_or_else(String::new, |it| it.id.to_string());
+    let deployment = state.deployments().find(|it| it.changes.keys().any(|it| of_app(it.as_str())));
+    let deployment = deployment.map_or_else(String::new, |it| it.id.to_string());
+    let mut path = route.path.to_owned();
+    for (name, value) in [
+        ("{id}", if route.path.contains("/groups/") { group } else { &app }),
+        ("{group}", group),
+        ("{task}", &task),
+        ("{instance}", &task),
+        ("{orphan}", &task),
+        ("{deployment}", &deployment),
+        ("{node}", "n1"),
+        ("{owner}", "viewer%20of%20%2F"),
+        ("{code}", "E0142"),
+    ] {
+        path = path.replace(name, value);
+    }
+    let version = "2026-11-21T00:00:00.000Z";
+    let path =
+        path.replace("{version}", version).replace("{lock}", &task).replace("{page}", "x").replace("{asset}", "x");
+    let query = match route.endpoint {
+        Endpoint::Logs | Endpoint::Stats => format!("?app=/{app}"),
+        Endpoint::Happenings => "?tail=1000".to_owned(),
+        Endpoint::AppPutMany | Endpoint::AppPut | Endpoint::AppPatch | Endpoint::AppPatchMany | Endpoint::AppDelete => {
+            "?force=true".to_owned()
+        }
+        _ => String::new(),
+    };
+    let id = format!("/{app}");
+    let body = match route.endpoint {
+        _ if route.method == "GET" || route.method == "DELETE" => Value::Null,
+        Endpoint::AppPutMany | Endpoint::AppPatchMany => json!([{ "id": id, "instances": 2 }]),
+        Endpoint::AppPut | Endpoint::AppPatch => json!({ "instances": 2 }),
+        Endpoint::GroupCreate | Endpoint::GroupPut | Endpoint::GroupPatch => json!({ "id": format!("/{group}") }),
+        Endpoint::Deploy | Endpoint::Plan => json!({ "apps": [{ "id": id, "instances": 2 }] }),
+        Endpoint::LockAdd => json!({ "path": id, "reason": "test" }),
+        Endpoint::SecretSet => json!({ "value": "x" }),
+        Endpoint::TasksDelete => json!({ "ids": [task] }),
+        Endpoint::TokenAdd => json!({ "name": "new", "scope": format!("/{group}") }),
+        Endpoint::AppCreate => crate::tests::world::app(&format!("/{group}/new"), 1),
+        _ => json!({}),
+    };
+    (format!("{} {path}{query}", route.method), body)
+}
+
+/// Asks for it; the status, and the answer where it has an end.
+async fn ask(world: &World, route: &Route, line: &str, token: &str, body: &Value) -> (u16, String) {
+    let bearer = format!("Bearer {token}");
+    let mut headers = vec![("content-type", "application/json")];
+    headers.extend((!token.is_empty()).then_some(("authorization", bearer.as_str())));
+    if matches!(
+        route.endpoint,
+        Endpoint::Events | Endpoint::Stream | Endpoint::DeploymentEvents | Endpoint::InstanceExec
+    ) {
+        return (world.head(line, &headers).await.0, String::new());
+    }
+    let text = if body.is_null() { String::new() } else { body.to_string() };
+    let (status, _, bytes) = world.raw(line, &headers, text).await;
+    (status, String::from_utf8_lossy(&bytes).into_owned())
+}
+
+#[tokio::test]
+async fn every_route_takes_whom_its_rule_says_and_shows_no_more_than_his_scope() {
+    for route in ROUTES {
+        let world = world().await;
+        let rule = rule(route.endpoint);
+        let (line, body) = request(&world, route, "pay");
+        let stranger = ask(&world, route, &line, "", &body).await.0;
+        assert_eq!(stranger == 401, rule != Access::Everybody, "{line} without a token: {stranger}");
+        assert_eq!(
+            ask(&world, route, &line, "no such token", &body).await.0 == 401,
+            rule != Access::Everybody,
+            "{line}"
+        );
+
+        for role in Role::ALL {
+            let may = match rule {
+                Access::Everybody => true,
+                Access::Of(needs) => role >= needs,
+                Access::OfAll(_) => false,
+            };
+            // In his scope.
+            let world = self::world().await;
+            let (line, body) = request(&world, route, "pay");
+            let (status, text) = ask(&world, route, &line, &token(role, "/pay"), &body).await;
+            // That the agents of nodes let nobody in has another reason.
+            let is_denied = status == 403 && !text.contains("may run no commands");
+            // What names no group is about all of them; and the token that is named is of another scope.
+            let is_of_groups = ["/v2/groups", "/v3/policies"].iter().any(|it| route.path.starts_with(it));
+            let is_far = is_of_groups && !route.path.contains("{id}") && route.method != "GET"
+                || route.endpoint == Endpoint::TokenRevoke;
+            assert!(
+                if may { !is_denied || is_far } else { is_denied },
+                "{line}: {role} of /pay is answered {status} {text}"
+            );
+            assert!(!text.contains(CANARY), "{line}: {role} of /pay sees {text}");
+
+            // Outside of it: neither seen nor changed.
+            let before = world.fake.state();
+            let (line, body) = request(&world, route, CANARY);
+            let (status, text) = ask(&world, route, &line, &token(role, "/pay"), &body).await;
+            // What he has said himself is no secret.
+            let said = text.replace(&format!("/{CANARY}/"), "").replace(&format!("/{CANARY}"), "").replace(CANARY, "");
+            assert!(!said.contains("TEAM") || !text.contains(CANARY), "{line}: {role} of /pay sees {text}");
+            assert!(status != 200 || !text.contains(CANARY), "{line}: {role} of /pay sees {text}");
+            let (id, after) = (cluster::AppId::parse("/canary7f3a/api").unwrap(), world.fake.state());
+            assert_eq!(before.app(&id), after.app(&id), "{line}: {role} of /pay has changed it");
+            let n_there = |it: &cluster::State| it.apps().filter(|it| it.id.as_str().contains(CANARY)).count();
+            assert_eq!(n_there(&before), n_there(&after), "{line}: {role} of /pay has made something there");
+        }
+        for role in Role::ALL {
+            let world = self::world().await;
+            let may = match rule {
+                Access::Everybody => true,
+                Access::Of(needs) | Access::OfAll(needs) => role >= needs,
+            };
+            let (line, body) = request(&world, route, "pay");
+            let (status, text) = ask(&world, route, &line, &token(role, "/"), &body).await;
+            let is_denied = status == 403 && !text.contains("may run no commands");
+            assert_eq!(is_denied, !may, "{line}: {role} of / is answered {status} {text}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn tokens_are_made_told_once_listed_and_revoked() {
+    let world = World::new();
+    let who = world.ask("GET /v3/session", Value::Null).await.json();
+    assert_eq!(who, json!({ "needsToken": false, "role": "admin" }));
+    // The first one is for who makes the others.
+    let answer = world.ask("POST /v3/tokens", json!({ "name": "ci", "role": "deployer" })).await;
+    assert_eq!((answer.status, answer.json()["code"].as_str()), (409, Some("E0117")));
+    let root = world.ask("POST /v3/tokens", json!({ "name": "anna", "role": "admin" })).await;
+    assert_eq!((root.status, root.header("location")), (201, "http://ekiden:8080/v3/tokens/anna"));
+    let root = format!("Bearer {}", root.json()["token"].as_str().unwrap());
+    let as_root = [("authorization", root.as_str()), ("content-type", "application/json")];
+
+    let answer = world.ask("GET /v2/apps", Value::Null).await;
+    assert_eq!((answer.status, answer.header("www-authenticate")), (401, "Bearer realm=\"ekiden\""));
+    let wish = json!({ "name": "ci", "role": "deployer", "scope": "/pay", "for": "90d" });
+    let ci = world.send("POST /v3/tokens", &as_root, wish.to_string()).await.json();
+    let secret = ci["token"].as_str().unwrap().to_owned();
+    assert!(secret.starts_with("ekiden_") && secret.len() == 50);
+    let list = world.send("GET /v3/tokens", &as_root, "").await;
+    let names: Vec<_> = list.json()["tokens"].as_array().unwrap().iter().map(|it| it["name"].clone()).collect();
+    assert_eq!(names, ["anna", "ci"]);
+    assert!(!list.text.contains(&secret));
+
+    // Who changes something is who has the token, whatever he says.
+    let bearer = format!("token={secret}");
+    let as_ci = [("authorization", bearer.as_str()), ("content-type", "application/json"), ("ekiden-user", "anna")];
+    let answer = world.send("POST /v2/apps", &as_ci, app("/pay/api", 1).to_string()).await;
+    assert_eq!(answer.status, 201, "{}", answer.text);
+    let by = world.send("GET /v3/apps/pay/api/versions", &as_ci, "").await.text;
+    assert!(by.contains("\"ci\"") || by.contains("ci "), "{by}");
+    let answer = world.send("POST /v2/apps", &as_ci, app("/payroll/api", 1).to_string()).await;
+    assert_eq!(answer.status, 403);
+    assert_eq!(answer.json()["message"], "'ci' is deployer of '/pay', and '/payroll/api' is not in it");
+
+    assert_eq!(world.send("DELETE /v3/tokens/ci", &as_root, "").await.status, 204);
+    assert_eq!(world.send("GET /v2/apps", &as_ci, "").await.status, 401);
+    assert_eq!(world.send("DELETE /v3/tokens/anna", &as_root, "").await.status, 409);
+    for (body, place) in [
+        (json!({}), "/name"),
+        (json!({ "name": "a\nb" }), "/name"),
+        (json!({ "name": "a", "role": "root" }), "/role"),
+        (json!({ "name": "a", "scope": "/A b" }), "/scope"),
+        (json!({ "name": "a", "for": "soon" }), "/for"),
+        (json!({ "name": "a", "scop": "/pay" }), "/scop"),
+    ] {
+        let answer = world.send("POST /v3/tokens", &as_root, body.to_string()).await;
+        assert_eq!(answer.status, 422, "{body}");
+        assert!(answer.text.contains(&format!("\"{place}\"")), "{body}: {}", answer.text);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_is_open_ends_with_the_token_that_opened_it() {
+    let world = world().await;
+    for (path, role) in [("/v2/events", Role::Viewer), ("/v3/stream", Role::Deployer)] {
+        let name = token(role, "/pay");
+        let (line, bearer) = (format!("GET {path}"), format!("Bearer {name}"));
+        let headers = [("authorization", bearer.as_str()), ("accept", "text/event-stream")];
+        let (status, _) = world.head(&line, &headers).await;
+        assert_eq!(status, 200);
+        let open = world.bytes(&line, &headers);
+        let revoked = async {
+            tokio::time::sleep(std::time::Duration::from_secs(30)).await;
+            world.fake.apply(Principal::Leader, Command::RevokeToken { name: name.clone() }).unwrap();
+        };
+        let ((_, bytes), ()) = tokio::join!(open, revoked);
+        assert!(!bytes.is_empty(), "{path} was open until then");
+    }
+}
+
+#[tokio::test]
+async fn a_browser_keeps_a_token_where_no_script_reaches_it() {
+    let world = world().await;
+    let secret = token(Role::Viewer, "/pay");
+    let body = json!({ "token": secret }).to_string();
+    let page = [("content-type", "application/json"), ("origin", "http://ekiden:8080")];
+    let answer = world.send("POST /v3/session", &page, body.clone()).await;
+    assert_eq!(answer.json()["role"], "viewer");
+    let cookie = answer.header("set-cookie").to_owned();
+    assert!(cookie.contains("; HttpOnly; SameSite=Strict;") && !cookie.contains("Secure"), "{cookie}");
+    let kept = cookie.split(';').next().unwrap();
+    assert_eq!(world.send("GET /v2/apps", &[("cookie", kept)], "").await.status, 200);
+
+    // A page from elsewhere has the browser send the cookie in vain.
+    let foreign = [("cookie", kept), ("origin", "http://evil.example"), ("content-type", "application/json")];
+    assert_eq!(world.send("DELETE /v3/session", &foreign, "").await.status, 403);
+    let wrong = world.send("POST /v3/session", &page, json!({ "token": "x" }).to_string()).await;
+    assert_eq!((wrong.status, wrong.header("set-cookie")), (401, ""));
+    assert!(world.send("DELETE /v3/session", &page, "").await.header("set-cookie").contains("Max-Age=0"));
+}
+
+#[tokio::test]
+async fn where_strangers_reach_it_nothing_is_done_before_there_is_a_token() {
+    let world = World::with(Fake::new(), Config { first_token: Some("/nowhere".into()), ..Config::default() });
+    for (line, expect) in [("GET /ping", 200), ("GET /v3/session", 200), ("GET /v2/apps", 401), ("GET /metrics", 401)] {
+        assert_eq!(world.ask(line, Value::Null).await.status, expect, "{line}");
+    }
+    assert_eq!(world.ask("POST /v3/tokens", json!({ "name": "a", "role": "admin" })).await.status, 401);
+}

@@ -1,0 +1,60 @@
+//! Who changed something, or was not let, is written down.
+
+use crate::context::Config;
+use crate::testing::Fake;
+use crate::tests::world::{World, app};
+use cluster::{Command, PathId, Principal, Role, TokenTerms};
+use control::sum_of;
+use serde_json::{Value, json};
+
+#[tokio::test]
+async fn who_changed_something_or_was_not_let_is_told_to_admins() {
+    let dir = std::env::temp_dir().join(format!("ekiden-audited-{}", std::process::id()));
+    let _ = std::fs::remove_dir_all(&dir);
+    let world = World::with(Fake::new(), Config { archive: Some(dir.clone()), ..Config::default() });
+    for (name, role) in [("root", Role::Admin), ("ci", Role::Deployer)] {
+        let terms = TokenTerms {
+            name: name.to_owned(),
+            sum: sum_of(name),
+            role,
+            scope: PathId::root(),
+            for_ms: None,
+            replaces: false,
+            of_login: false,
+        };
+        world.fake.apply(Principal::Leader, Command::AddToken { terms }).unwrap();
+    }
+    let ask = async |line: &str, token: &str, body: Value| {
+        let headers = [("authorization", &*format!("Bearer {token}")), ("content-type", "application/json")];
+        world.send(line, &headers, if body.is_null() { String::new() } else { body.to_string() }).await
+    };
+    assert_eq!(ask("POST /v2/apps", "ci", app("/a", 1)).await.status, 201);
+    assert_eq!(ask("GET /v2/apps", "ci", Value::Null).await.status, 200);
+    assert_eq!(ask("POST /v3/plan", "ci", json!({ "apps": [] })).await.status / 100, 4);
+    assert_eq!(ask("DELETE /v3/tokens/root", "ci", Value::Null).await.status, 403);
+    assert_eq!(ask("GET /v2/apps", "guessed", Value::Null).await.status, 401);
+    assert_eq!(ask("GET /v3/audit", "ci", Value::Null).await.status, 403);
+
+    let told = async |query: &str| {
+        let audit = ask(&format!("GET /v3/audit{query}"), "root", Value::Null).await.json();
+        let entries = audit["entries"].as_array().unwrap().clone();
+        let print = |it: &Value| {
+            let user = it["user"].as_str().unwrap_or("-");
+            format!("{user} {} {} {}", it["method"].as_str().unwrap(), it["path"].as_str().unwrap(), it["status"])
+        };
+        entries.iter().map(print).collect::<Vec<_>>()
+    };
+    let all = ["ci POST /v2/apps 201", "ci DELETE /v3/tokens/root 403", "- GET /v2/apps 401", "ci GET /v3/audit 403"];
+    // The disk has it a moment later.
+    while told("").await.len() < all.len() {
+        tokio::task::yield_now().await;
+    }
+    assert_eq!(told("").await, all);
+    assert_eq!(told("?denied=true").await, all[1..]);
+    assert_eq!(told("?user=ci&since=1h&tail=2").await, [all[1], all[3]]);
+    assert_eq!(told("?tail=1").await, all[3..]);
+    for query in ["?tail=0", "?since=soon"] {
+        assert_eq!(ask(&format!("GET /v3/audit{query}"), "root", Value::Null).await.status, 422, "{query}");
+    }
+    std::fs::remove_dir_all(dir).unwrap();
+}

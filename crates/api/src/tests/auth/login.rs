@@ -1,0 +1,304 @@
+//! People who log in, by a provider that says what it is told to.
+
+mod providers;
+
+use crate::context::Config;
+use crate::login::{Grant, Login};
+use crate::testing::Fake;
+use crate::tests::world::{Answer, World};
+use axum::Router;
+use axum::routing::{get, post};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use cluster::{Command, PathId, Principal, Role, TokenTerms};
+use control::sum_of;
+use http::{StatusCode, header};
+use openidconnect::PrivateSigningKey as _;
+use openidconnect::core::{CoreHmacKey, CoreJwsSigningAlgorithm};
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, VecDeque};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use tokio::net::TcpListener;
+
+/// By which the provider knows the cluster, and signs what it says of people.
+const SECRET: &str = "a secret that both sides know";
+const BEARER: &str = "Bearer root";
+
+/// A provider out of a script.
+struct Provider {
+    issuer: String,
+    /// What it answers to who wants a token, one after another.
+    answers: Arc<Mutex<VecDeque<(u16, Value)>>>,
+    /// What it was asked for tokens.
+    asked: Arc<Mutex<Vec<String>>>,
+}
+
+impl Provider {
+    async fn start() -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let issuer = format!("http://{}", listener.local_addr().unwrap());
+        let (answers, asked) = <(Arc<Mutex<VecDeque<(u16, Value)>>>, Arc<Mutex<Vec<String>>>)>::default();
+        let at = |path: &str| format!("{issuer}{path}");
+        let metadata = json!({
+            "issuer": issuer, "authorization_endpoint": at("/auth"), "token_endpoint": at("/token"),
+            "jwks_uri": at("/keys"), "device_authorization_endpoint": at("/device"),
+            "response_types_supported": ["code"], "subject_types_supported": ["public"],
+            "id_token_signing_alg_values_supported": ["HS256"],
+        });
+        let device = json!({
+            "device_code": "d7", "user_code": "ABCD", "verification_uri": at("/type"), "expires_in": 600, "interval": 5,
+        });
+        let says =
+            |value: Value| move || async move { ([(header::CONTENT_TYPE, "application/json")], value.to_string()) };
+        let (next, heard) = (Arc::clone(&answers), Arc::clone(&asked));
+        let token = move |body: String| async move {
+            heard.lock().unwrap().push(body);
+            let (status, value) = next.lock().unwrap().pop_front().expect("an answer for each question");
+            let json = [(header::CONTENT_TYPE, "application/json")];
+            (StatusCode::from_u16(status).unwrap(), json, value.to_string())
+        };
+        let router = Router::new()
+            .route("/.well-known/openid-configuration", get(says(metadata)))
+            .route("/keys", get(says(json!({ "keys": [] }))))
+            .route("/device", post(says(device)))
+            .route("/token", post(token));
+        tokio::spawn(async move { axum::serve(listener, router).await });
+        Self { issuer, answers, asked }
+    }
+
+    fn answers(&self, status: u16, value: Value) {
+        self.answers.lock().unwrap().push_back((status, value));
+    }
+
+    /// Says who somebody is: of the claims some, and others than usual.
+    fn knows(&self, claims: &Value) {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
+        let mut all = json!({
+            "iss": self.issuer, "aud": "ekiden", "sub": "7", "iat": now, "exp": now + 60, "email": "anna@pay.example",
+            "groups": ["pay"],
+        });
+        all.as_object_mut().unwrap().extend(claims.as_object().unwrap().clone());
+        let part = |it: Value| URL_SAFE_NO_PAD.encode(it.to_string());
+        let signed = format!("{}.{}", part(json!({ "alg": "HS256", "typ": "JWT" })), part(all));
+        let key = CoreHmacKey::new(SECRET);
+        let signature = key.sign(&CoreJwsSigningAlgorithm::HmacSha256, signed.as_bytes()).unwrap();
+        let token = format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature));
+        self.answers(200, json!({ "access_token": "a", "token_type": "Bearer", "id_token": token }));
+    }
+
+    /// A cluster whose people it knows. An admin has a token.
+    fn world(&self) -> World {
+        self.world_with(None)
+    }
+
+    /// The same, which writes down who did what.
+    fn world_with(&self, archive: Option<PathBuf>) -> World {
+        let login = Login {
+            name: "Example ID".to_owned(),
+            issuer: self.issuer.clone(),
+            client_id: "ekiden".to_owned(),
+            client_secret: Some(SECRET.to_owned()),
+            device_client: None,
+            ca: None,
+            scopes: vec!["email".to_owned()],
+            name_claim: "email".to_owned(),
+            groups_claim: "groups".to_owned(),
+            lasts: Duration::from_hours(12),
+            groups: vec![Grant::parse("pay", "deployer", "/pay").unwrap()],
+        };
+        let config = Config { login: Some(login), archive, ..Config::default() };
+        let world = World::with(Fake::new(), config);
+        let terms = TokenTerms {
+            name: "root".to_owned(),
+            sum: sum_of("root"),
+            role: Role::Admin,
+            scope: PathId::root(),
+            for_ms: None,
+            replaces: false,
+            of_login: false,
+        };
+        world.fake.apply(Principal::Leader, Command::AddToken { terms }).unwrap();
+        world
+    }
+}
+
+/// A browser that has begun to log in.
+struct Browser {
+    /// As the provider was told.
+    told: BTreeMap<String, String>,
+    cookie: String,
+}
+
+const PAGE: [(&str, &str); 2] = [("content-type", "application/json"), ("origin", "http://ekiden:8080")];
+
+impl Browser {
+    async fn begin(world: &World) -> Self {
+        let answer = world.send("POST /v3/login", &PAGE, "").await;
+        assert_eq!(answer.status, 200, "{}", answer.text);
+        let url = answer.json()["url"].as_str().unwrap().to_owned();
+        let query = url.split_once('?').unwrap().1;
+        let told = form_urlencoded::parse(query.as_bytes()).into_owned().collect();
+        let cookie = answer.header("set-cookie").to_owned();
+        assert!(cookie.contains("; HttpOnly; SameSite=Strict;"), "{cookie}");
+        Self { told, cookie: cookie.split(';').next().unwrap().to_owned() }
+    }
+
+    async fn come_back(&self, world: &World, state: &str) -> Answer {
+        let body = json!({ "code": "c1", "state": state }).to_string();
+        world.send("POST /v3/login/code", &[&PAGE[..], &[("cookie", &self.cookie)]].concat(), body).await
+    }
+}
+
+fn refusal(answer: &Answer) -> (u16, String, String) {
+    let problem = answer.json();
+    let text = |name: &str| problem[name].as_str().unwrap_or_default().to_owned();
+    (answer.status, text("code"), text("detail"))
+}
+
+#[tokio::test]
+async fn a_browser_that_comes_back_from_the_provider_has_a_token_for_some_hours() {
+    let provider = Provider::start().await;
+    let world = provider.world();
+    assert_eq!(world.ask("GET /v3/session", Value::Null).await.json()["provider"], "Example ID");
+    let browser = Browser::begin(&world).await;
+    let told = |name: &str| browser.told[name].as_str();
+    assert_eq!((told("redirect_uri"), told("response_type")), ("http://ekiden:8080/ui/login", "code"));
+    assert_eq!((told("scope"), told("code_challenge_method")), ("openid email", "S256"));
+
+    provider.knows(&json!({ "nonce": told("nonce") }));
+    let answer = browser.come_back(&world, told("state")).await;
+    let who = answer.json();
+    assert_eq!((who["name"].as_str(), who["role"].as_str()), (Some("anna@pay.example"), Some("deployer")), "{who}");
+    let kept = answer.header("set-cookie");
+    assert!(kept.starts_with("ekiden-token=ekiden_") && kept.contains("Max-Age=43200"), "{kept}");
+    let asked = provider.asked.lock().unwrap().join(" ");
+    assert!(asked.contains("code=c1") && asked.contains("code_verifier="), "{asked}");
+
+    let cookie = kept.split(';').next().unwrap().to_owned();
+    let as_anna = [("cookie", cookie.as_str())];
+    assert_eq!(world.send("GET /v2/apps", &as_anna, "").await.status, 200);
+    let list = world.send("GET /v3/tokens", &[("authorization", BEARER)], "").await.json();
+    assert_eq!((&list["tokens"][0]["name"], &list["tokens"][0]["ofLogin"]), (&json!("anna@pay.example"), &json!(true)));
+    let by_anna = [&PAGE[..], &as_anna].concat();
+    assert_eq!(world.send("DELETE /v3/session", &by_anna, "").await.status, 204);
+    assert_eq!(world.send("GET /v2/apps", &as_anna, "").await.status, 401, "it is good for nothing any more");
+}
+
+#[tokio::test]
+async fn only_the_browser_that_has_begun_a_login_ends_it() {
+    let provider = Provider::start().await;
+    let world = provider.world();
+    let (browser, other) = (Browser::begin(&world).await, Browser::begin(&world).await);
+    // What follows from no secret everybody can say.
+    let (none, nobodys) = (String::new(), "state ");
+    let nobodys = URL_SAFE_NO_PAD.encode(<sha2::Sha256 as sha2::Digest>::digest(nobodys));
+    let stranger = Browser { told: BTreeMap::new(), cookie: none };
+    for (browser, state) in [(&browser, &other.told["state"]), (&browser, &String::new()), (&stranger, &nobodys)] {
+        let (status, code, _) = refusal(&browser.come_back(&world, state).await);
+        assert_eq!((status, code.as_str()), (403, "E0138"));
+    }
+    assert!(provider.asked.lock().unwrap().is_empty(), "the provider is not troubled with it");
+    provider.knows(&json!({ "nonce": other.told["nonce"] }));
+    assert_eq!(refusal(&browser.come_back(&world, &browser.told["state"]).await).1, "E0138", "it is for another login");
+
+    let foreign =
+        [("content-type", "application/json"), ("origin", "http://evil.example"), ("cookie", &browser.cookie)];
+    let body = json!({ "code": "c1", "state": browser.told["state"] }).to_string();
+    assert_eq!(refusal(&world.send("POST /v3/login/code", &foreign, body).await).1, "E0112");
+}
+
+#[tokio::test]
+async fn who_is_not_logged_in_is_told_why() {
+    let provider = Provider::start().await;
+    let dir = std::env::temp_dir().join(format!("ekiden-logins-{}", std::process::id()));
+    let world = provider.world_with(Some(dir.clone()));
+    let browser = Browser::begin(&world).await;
+    let (state, nonce) = (&browser.told["state"], json!({ "nonce": browser.told["nonce"] }));
+    let with = |name: &str, value: Value| {
+        let mut claims = nonce.clone();
+        claims[name] = value;
+        claims
+    };
+    let cases: [(&dyn Fn(), u16, &str, &str); 7] = [
+        (
+            &|| provider.knows(&with("groups", json!(["all", "x"]))),
+            403,
+            "E0139",
+            "no role is for his groups 'all', 'x'",
+        ),
+        (
+            &|| provider.knows(&with("exp", json!(1_000_000))),
+            500,
+            "E0137",
+            "its clock and that of this member are apart",
+        ),
+        (&|| provider.knows(&with("aud", json!("other"))), 500, "E0137", "is not believed: Invalid audiences"),
+        (&|| provider.knows(&with("email", Value::Null)), 500, "E0137", "does not say the claim 'email'"),
+        (&|| provider.answers(401, json!({ "error": "invalid_client" })), 500, "E0137", "`client_id` and its secret"),
+        (&|| provider.answers(400, json!({ "error": "invalid_grant" })), 403, "E0138", "log in again"),
+        (
+            &|| provider.answers(200, json!({ "access_token": "a", "token_type": "Bearer" })),
+            500,
+            "E0137",
+            "no ID token",
+        ),
+    ];
+    for (says, status, code, detail) in cases {
+        says();
+        let seen = refusal(&browser.come_back(&world, state).await);
+        assert_eq!((seen.0, seen.1.as_str()), (status, code), "{}", seen.2);
+        assert!(seen.2.contains(detail), "{detail}: {}", seen.2);
+    }
+    // Whom the provider knows is named to the admins.
+    let denied = loop {
+        let audit = world.send("GET /v3/audit?own", &[("authorization", BEARER)], "").await.json();
+        let entries = audit["entries"].as_array().unwrap().clone();
+        if entries.len() == 7 {
+            break entries[0].clone();
+        }
+        tokio::task::yield_now().await;
+    };
+    assert_eq!((&denied["user"], &denied["status"]), (&json!("anna@pay.example"), &json!(403)));
+    std::fs::remove_dir_all(dir).unwrap();
+}
+
+#[tokio::test]
+async fn a_provider_that_is_away_or_called_otherwise_is_named() {
+    let provider = Provider::start().await;
+    let nowhere = Provider { issuer: "http://127.0.0.1:1".to_owned(), ..Provider::start().await };
+    let slash = Provider { issuer: format!("{}/", provider.issuer), ..Provider::start().await };
+    for (it, status, code, detail) in [
+        (&nowhere, 503, "E0136", "Example ID was not reached"),
+        (&slash, 500, "E0137", "`issuer` is not what it calls"),
+    ] {
+        let seen = refusal(&it.world().send("POST /v3/login", &PAGE, "").await);
+        assert_eq!((seen.0, seen.1.as_str()), (status, code), "{}", seen.2);
+        assert!(seen.2.contains(detail), "{}", seen.2);
+    }
+    assert_eq!(refusal(&World::new().send("POST /v3/login", &PAGE, "").await).1, "E0135");
+}
+
+#[tokio::test]
+async fn a_command_line_asks_until_its_person_has_typed_the_code() {
+    let provider = Provider::start().await;
+    let world = provider.world();
+    let begun = world.ask("POST /v3/login/device", json!({})).await.json();
+    assert_eq!((&begun["userCode"], &begun["intervalSeconds"]), (&json!("ABCD"), &json!(5)), "{begun}");
+    let look = async |interval: u64| {
+        world.ask("POST /v3/login/device/look", json!({ "deviceCode": "d7", "intervalSeconds": interval })).await
+    };
+    for (error, interval) in [("authorization_pending", 5), ("slow_down", 10), ("authorization_pending", 10)] {
+        provider.answers(400, json!({ "error": error }));
+        let answer = look(if error == "slow_down" { 5 } else { interval }).await;
+        assert_eq!((answer.status, &answer.json()["intervalSeconds"]), (202, &json!(interval)), "{error}");
+    }
+    provider.knows(&json!({}));
+    let token = look(10).await.json()["token"].clone();
+    assert_eq!((&token["name"], &token["scope"]), (&json!("anna@pay.example"), &json!("/pay")));
+    let bearer = format!("Bearer {}", token["token"].as_str().unwrap());
+    assert_eq!(world.send("GET /v2/apps", &[("authorization", &bearer)], "").await.status, 200);
+    provider.answers(400, json!({ "error": "access_denied" }));
+    assert_eq!(refusal(&look(10).await).1, "E0138");
+}

@@ -1,0 +1,126 @@
+//! Secrets: set, named by apps, listed, and never told.
+
+use crate::tests::world::{World, app};
+use serde_json::{Value, json};
+
+const VALUE: &str = "correct-horse";
+
+/// An app that has a secret as a variable and as a file.
+fn user(id: &str, source: &str) -> Value {
+    let mut it = app(id, 1);
+    it["env"] = json!({ "A": "b", "PASSWORD": { "secret": "db" } });
+    it["secrets"] = json!({ "db": { "source": source } });
+    it["container"]["volumes"] = json!([{ "containerPath": "/run/db", "secret": "db" }]);
+    it
+}
+
+async fn set(world: &World, path: &str, body: Value) -> (u16, Value) {
+    let answer = world.ask(&format!("PUT /v3/secrets/{path}"), body).await;
+    (answer.status, answer.json())
+}
+
+#[tokio::test]
+async fn a_secret_is_set_named_and_listed_and_no_answer_has_its_value() {
+    let world = World::new();
+    let (status, made) = set(&world, "pay/db", json!({ "value": VALUE })).await;
+    assert_eq!((status, &made["path"], &made["users"]), (201, &json!("/pay/db"), &json!([])), "{made}");
+    world.run(user("/pay/api", "pay/db")).await;
+    let read = world.ask("GET /v2/apps/pay/api", Value::Null).await.json()["app"].clone();
+    assert_eq!(read["env"], json!({ "A": "b", "PASSWORD": { "secret": "db" } }));
+    assert_eq!(read["secrets"], json!({ "db": { "source": "/pay/db" } }));
+    assert_eq!(read["container"]["volumes"], json!([{ "containerPath": "/run/db", "secret": "db" }]));
+    // What was read can be put back.
+    assert_eq!(world.ask("PUT /v2/apps/pay/api?strict=true", read).await.status, 200);
+
+    let (status, again) = set(&world, "pay/db", json!({ "base64": "aG9yc2U=" })).await;
+    assert_eq!((status, again["versions"].as_array().map(Vec::len)), (200, Some(2)));
+    assert_eq!(again["users"], json!([{ "app": "/pay/api", "outdated": made["version"] }]));
+    let plan = world.ask("POST /v3/plan", json!({ "apps": [{ "id": "/pay/api", "image": "nginx:1.26" }] })).await;
+    let diff = plan.json()["apps"][0]["diff"].clone();
+    let change = json!({ "path": "/secrets/pay/db", "before": made["version"], "after": diff[1]["after"] });
+    assert_eq!(diff[1], change, "a deploy brings the newest value");
+    let plan =
+        world.ask("POST /v3/plan", json!({ "apps": [{ "id": "/pay/api", "image": "nginx:1.25" }] })).await.json();
+    assert!(plan["warnings"].to_string().contains("an earlier value of the secret '/pay/db'"), "{plan}");
+
+    let (_, restarted) = set(&world, "pay/db", json!({ "value": "third", "restart": true })).await;
+    assert!(restarted["deploymentId"].is_string(), "{restarted}");
+    world.fake.settle();
+    let list = world.ask("GET /v3/secrets", Value::Null).await.json();
+    assert_eq!(list["secrets"][0]["users"], json!([{ "app": "/pay/api" }]));
+
+    assert_eq!(world.ask("DELETE /v3/secrets/pay/db", Value::Null).await.json()["code"], "E0132");
+    assert_eq!(world.ask("DELETE /v2/apps/pay/api", Value::Null).await.status, 200);
+    world.fake.settle();
+    assert_eq!(world.ask("DELETE /v3/secrets/pay/db", Value::Null).await.status, 204);
+    let gone = world.ask("GET /v3/secrets/pay/db", Value::Null).await;
+    assert_eq!((gone.status, &gone.json()["code"]), (404, &json!("E0130")));
+
+    let events = world.ask("GET /v3/events?tail=1000", Value::Null).await.text;
+    assert!(events.contains("secret-set") && events.contains("secret-removed"), "{events}");
+    for line in ["GET /v3/events?tail=1000", "GET /v3/deployments", "GET /v2/groups/versions"] {
+        assert!(!world.ask(line, Value::Null).await.text.contains("horse"), "{line}");
+    }
+    assert!(!format!("{:?}", world.fake.state()).contains("horse"));
+}
+
+#[tokio::test]
+async fn a_value_that_is_none_is_refused_without_being_repeated() {
+    let world = World::new();
+    let long = "correct-horse".repeat(6_000);
+    for (body, place) in [
+        (json!({}), "/"),
+        (json!({ "value": VALUE, "base64": "aG9yc2U=" }), "/"),
+        (json!({ "value": "" }), "/"),
+        (json!({ "value": long }), "/"),
+        (json!({ "base64": "correct-horse!" }), "/base64"),
+        (json!({ "value": [VALUE] }), "/value"),
+        (json!({ "valeu": VALUE, "value": VALUE }), "/valeu"),
+        (json!({ "value": VALUE, "restart": "correct-horse" }), "/restart"),
+    ] {
+        let answer = world.ask("PUT /v3/secrets/pay/db", body.clone()).await;
+        let violations = answer.json()["violations"].to_string();
+        assert!(answer.status == 422 && violations.contains(&format!("\"path\":\"{place}\"")), "{body}: {violations}");
+        assert!(!answer.text.contains("horse"), "{}", answer.text);
+    }
+    let unsealed = set(&world, "unsealed", json!({ "value": VALUE })).await;
+    assert_eq!((unsealed.0, &unsealed.1["code"]), (503, &json!("E0134")));
+    assert_eq!(world.fake.state().secrets().count(), 0);
+}
+
+#[tokio::test]
+async fn an_app_names_what_is_there_and_for_it() {
+    let world = World::new();
+    set(&world, "pay/db", json!({ "value": VALUE })).await;
+    for (body, place, words) in [
+        (user("/web", "pay/db"), "/secrets/db/source", "is for apps in the group '/pay'"),
+        (user("/pay/api", "pay/DB"), "/secrets/db/source", "must fully match"),
+        (user("/pay/api", ""), "/secrets/db/source", "must name a secret"),
+    ] {
+        let answer = world.ask("POST /v2/apps", body).await;
+        assert_eq!(answer.status, 422);
+        let details = answer.json()["details"].clone();
+        assert_eq!((details.as_array().map(Vec::len), &details[0]["path"]), (Some(1), &json!(place)), "{details}");
+        assert!(details.to_string().contains(words), "{details}");
+    }
+    let missing = world.ask("POST /v3/deploy", json!({ "apps": [user("/pay/api", "pay/none")] })).await;
+    assert_eq!((missing.status, &missing.json()["code"]), (422, &json!("E0131")));
+
+    let pod = json!({
+        "id": "/pay/pod",
+        "secrets": { "db": { "source": "pay/db" } },
+        "environment": { "A": { "secret": "db" } },
+        "containers": [{
+            "name": "main", "resources": { "cpus": 0.1, "mem": 32 }, "image": { "kind": "DOCKER", "id": "x" },
+            "environment": { "B": { "secret": "db" } },
+            "volumeMounts": [{ "name": "v", "mountPath": "/run/db" }],
+        }],
+        "volumes": [{ "name": "v", "secret": "db" }],
+    });
+    let answer = world.ask("POST /v2/pods?strict=true", pod).await;
+    assert_eq!(answer.status, 201, "{}", answer.text);
+    let read = answer.json();
+    assert_eq!((&read["environment"]["A"]["secret"], &read["volumes"][0]["secret"]), (&json!("db"), &json!("db")));
+    assert_eq!(read["containers"][0]["environment"], json!({ "B": { "secret": "db" } }));
+    assert_eq!(world.ask("PUT /v2/pods/pay/pod?strict=true", read).await.status, 200);
+}

@@ -1,0 +1,124 @@
+//! The API by TLS: who speaks it, who does not, and who takes his time.
+
+use crate::Config;
+use crate::server::Limits;
+use crate::testing::Fake;
+use crate::tests::transport::served::{Served, get, post};
+use crate::tests::world::{World, app};
+use axum::body::Body;
+use http::{Request, Response};
+use http_client::tls::{Certificate, Fault, Trust, connector};
+use hyper::body::Incoming;
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioExecutor;
+use std::path::PathBuf;
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+/// A CA, and a server of it that is called `localhost`.
+fn file(name: &str) -> PathBuf {
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../agent/src/fetch/testdata").join(name)
+}
+
+fn certificate() -> Certificate {
+    let read = |name| std::fs::read(file(name)).unwrap();
+    Certificate::new(&read("server.pem"), &read("server.key")).unwrap()
+}
+
+async fn secure(limits: Limits) -> Served {
+    let world = World::with(Fake::new(), Config { is_secure: true, ..Config::default() });
+    let served = Served::showing(Some(certificate()), world, limits).await;
+    served.leads();
+    served
+}
+
+/// Asks over a connection of its own; or what is wrong with the server.
+async fn ask(trust: &Trust, request: Request<Body>) -> Result<Response<Incoming>, Option<Fault>> {
+    let mut plain = HttpConnector::new();
+    plain.enforce_http(false);
+    let client = Client::builder(TokioExecutor::new()).build(connector(plain, trust, true).unwrap());
+    client.request(request).await.map_err(|it| Fault::of(&it))
+}
+
+fn request(host: &str, served: &Served, line: &str, body: String) -> Request<Body> {
+    let (method, path) = line.split_once(' ').unwrap();
+    let url = format!("https://{host}:{}{path}", served.address.port());
+    Request::builder().method(method).uri(url).body(Body::from(body)).unwrap()
+}
+
+#[tokio::test]
+async fn who_speaks_tls_is_answered_with_addresses_of_that_kind() {
+    let served = secure(Limits::default()).await;
+    let trust = Trust::File(file("ca.pem"));
+    let made = ask(&trust, request("localhost", &served, "POST /v2/apps", app("/a", 0).to_string())).await.unwrap();
+    assert_eq!(made.status(), 201);
+    let port = served.address.port();
+    assert_eq!(made.headers()["location"], format!("https://localhost:{port}/v2/apps/a"));
+    assert_eq!(made.headers()["x-marathon-leader"], format!("https://127.0.0.1:{port}"));
+}
+
+#[tokio::test]
+async fn what_is_wrong_with_a_server_is_told_apart() {
+    let served = secure(Limits::default()).await;
+    let ping = |host: &str| request(host, &served, "GET /ping", String::new());
+    let unknown = ask(&Trust::System, ping("localhost")).await.unwrap_err();
+    let Some(Fault::Authority(authority)) = unknown else { panic!("{unknown:?}") };
+    // It signed nothing but itself, as far as anybody can see.
+    let known = Trust::Authority(authority);
+    assert_eq!(ask(&known, ping("localhost")).await.unwrap().status(), 200);
+    let other = Trust::Authority("0".repeat(32).parse().unwrap());
+    assert!(matches!(ask(&other, ping("localhost")).await, Err(Some(Fault::Authority(_)))));
+    let renamed = ask(&Trust::File(file("ca.pem")), ping("127.0.0.1")).await.unwrap_err().unwrap();
+    assert_eq!(renamed.to_string(), "its certificate is for localhost, and it was called 127.0.0.1");
+
+    let plain = Served::start(World::new(), Limits::default()).await;
+    let refused = ask(&Trust::System, request("localhost", &plain, "GET /ping", String::new())).await;
+    assert_eq!(refused.unwrap_err(), Some(Fault::Plain));
+}
+
+#[tokio::test]
+async fn who_speaks_in_the_clear_is_told_where_to_go_and_nothing_is_done() {
+    let served = secure(Limits::default()).await;
+    let told = served.exchange(&post("/v2/apps", &app("/a", 0).to_string(), "")).await;
+    assert!(told.starts_with("HTTP/1.1 400") && told.contains("ask https://x/v2/apps,"), "{told}");
+    assert_eq!(served.world.fake.state().n_apps(), 0);
+    let told = served.exchange(&get("/v3/apps", "")).await;
+    assert!(told.contains("application/problem+json") && told.contains("E0125"), "{told}");
+    let sent = served.exchange(&get("/ui/?a=b", "Accept: text/html,*/*\r\n")).await;
+    assert!(sent.starts_with("HTTP/1.1 307") && sent.contains("location: https://x/ui/?a=b\r\n"), "{sent}");
+}
+
+#[tokio::test]
+async fn who_is_slow_to_speak_tls_holds_up_nobody_and_is_hung_up_on() {
+    let limits = Limits { handshake_timeout: Duration::from_secs(2), ..Limits::default() };
+    let served = secure(limits).await;
+    let mut slow = Vec::new();
+    for said in [&[][..], &[22], &[22, 3, 1, 2, 0, 1]] {
+        let mut stream = TcpStream::connect(served.address).await.unwrap();
+        stream.write_all(said).await.unwrap();
+        slow.push(stream);
+    }
+    let trust = Trust::File(file("ca.pem"));
+    let ping = ask(&trust, request("localhost", &served, "GET /ping", String::new())).await.unwrap();
+    assert_eq!(ping.status(), 200);
+    for mut stream in slow {
+        assert_eq!(stream.read(&mut [0; 64]).await.unwrap_or(0), 0, "it is closed without a word");
+    }
+}
+
+#[test]
+fn a_certificate_that_cannot_be_used_does_not_take_the_place_of_one_that_can() {
+    let read = |name| std::fs::read(file(name)).unwrap();
+    let shown = certificate();
+    for (certificates, key, why) in [
+        (read("ca.pem"), read("server.key"), "do not go together"),
+        (b"x".to_vec(), read("server.key"), "there is no certificate"),
+        (read("server.pem"), read("server.pem"), "the key cannot be read"),
+    ] {
+        let refused = shown.replace(&certificates, &key).unwrap_err();
+        assert!(refused.contains(why), "{refused}");
+    }
+    shown.replace(&read("server.pem"), &read("server.key")).unwrap();
+}

@@ -1,0 +1,312 @@
+//! `POST /v3/deploy`, and what can be asked and done about a deployment afterwards.
+
+use crate::server::Limits;
+use crate::tests::transport::served::{Served, get};
+use crate::tests::world::{Answer, World, app};
+use axum::body::Body;
+use cluster::{Command, End, EndKind, Evidence, LogLine, Principal, Stream, Timestamp};
+use http::Request;
+use http_body_util::BodyExt;
+use model::protocol::{Observation, Seen};
+use serde_json::{Value, json};
+use std::sync::Arc;
+use std::time::Duration;
+use tower::ServiceExt;
+
+fn image_of(world: &World, id: &str) -> String {
+    let state = world.fake.state();
+    let app = state.apps().find(|it| it.id.as_str() == id).unwrap();
+    app.current.spec.run.image.clone()
+}
+
+async fn deploy(world: &World, headers: &[(&str, &str)], body: Value) -> Answer {
+    let headers = [&[("content-type", "application/json")], headers].concat();
+    world.send("POST /v3/deploy", &headers, body.to_string()).await
+}
+
+#[tokio::test]
+async fn a_deployment_is_where_the_answer_says() {
+    let world = World::new();
+    let git = json!({ "sha": "4be1a0", "branch": "main", "pr": 1423 });
+    let body = json!({
+        "apps": [app("/a", 1), app("/b", 2)],
+        "git": git, "ci": { "actor": "ada" }, "comment": "for the fair", "deadline": "90s", "rollback": true,
+    });
+    let answer = deploy(&world, &[], body).await;
+    assert_eq!(answer.status, 202, "{}", answer.text);
+    let told = answer.json();
+    let id = told["id"].as_str().unwrap();
+    assert_eq!(answer.header("location"), format!("http://ekiden:8080/v3/deployments/{id}"));
+    assert_eq!(
+        (&told["status"], &told["deadlineSeconds"], &told["rollback"]),
+        (&json!("running"), &json!(90), &json!(true))
+    );
+    assert_eq!(told["git"], json!({ "sha": "4be1a0", "branch": "main", "pr": "1423" }));
+    assert_eq!((told.get("unchanged"), told.get("exitCode")), (None, None));
+    world.fake.settle();
+    let ended = world.ask(&format!("GET /v3/deployments/{id}"), Value::Null).await.json();
+    assert_eq!((&ended["status"], &ended["exitCode"]), (&json!("succeeded"), &json!(0)));
+    assert_eq!(ended["requestedBy"], json!({ "address": "unknown" }));
+
+    let versions = world.ask("GET /v3/apps/b/versions", Value::Null).await.json();
+    let [version] = versions["versions"].as_array().unwrap().as_slice() else { panic!("{versions}") };
+    assert_eq!((&version["deployment"], &version["status"]), (&json!(id), &json!("succeeded")));
+    assert_eq!((&version["image"], &version["wanted"]), (&json!("nginx:1.25"), &json!(true)));
+    assert_eq!((&version["git"]["sha"], &version["comment"]), (&json!("4be1a0"), &json!("for the fair")));
+}
+
+#[tokio::test]
+async fn parts_of_an_app_are_changed_and_the_rest_stays() {
+    let world = World::new();
+    world.run(app("/a", 2)).await;
+    for (item, image) in [
+        (json!({ "id": "/a", "image": "x:2" }), "x:2"),
+        (json!({ "id": "/a", "set": { "image": "x:3" } }), "x:3"),
+        (json!({ "id": "/a", "set": { "container": { "docker": { "image": "x:4" } }, "healthChecks": null } }), "x:4"),
+    ] {
+        let answer = deploy(&world, &[], json!({ "apps": [item] })).await;
+        assert_eq!(answer.status, 202, "{}", answer.text);
+        assert_eq!(image_of(&world, "/a"), image);
+        world.fake.settle();
+    }
+    let now = world.ask("GET /v2/apps/a", Value::Null).await.json();
+    assert_eq!((&now["app"]["instances"], now["app"].get("healthChecks")), (&json!(2), None));
+    let missing = deploy(&world, &[], json!({ "apps": [{ "id": "/none", "image": "x:2" }] })).await;
+    assert_eq!((missing.status, &missing.json()["code"]), (404, &json!("E0201")));
+}
+
+#[tokio::test]
+async fn what_is_wrong_is_told_with_its_place_in_the_body() {
+    let world = World::new();
+    let mut wrong = app("/a", 1);
+    wrong["cpus"] = json!(-1);
+    let answer = deploy(&world, &[], json!({ "apps": [app("/b", 1), wrong] })).await;
+    assert_eq!((answer.status, &answer.json()["code"]), (422, &json!("E0142")));
+    assert_eq!(answer.json()["violations"][0]["path"], "/apps(1)/cpus");
+    assert_eq!(world.fake.state().n_apps(), 0, "all or none");
+
+    let mut odd = app("/a", 1);
+    odd["instnaces"] = json!(3);
+    let strict = world.ask("POST /v3/deploy?strict=true", json!({ "apps": [odd.clone()] })).await;
+    assert_eq!(strict.json()["violations"][0]["path"], "/apps(0)/instnaces");
+    let warned = deploy(&world, &[], json!({ "apps": [odd] })).await.json();
+    assert_eq!(warned["warnings"][0]["path"], "/apps(0)/instnaces");
+}
+
+#[tokio::test]
+async fn a_request_with_a_name_is_carried_out_once() {
+    let world = World::new();
+    let key = [("idempotency-key", "ci-8812")];
+    let first = deploy(&world, &key, json!({ "apps": [app("/a", 1)], "comment": "x" })).await;
+    world.fake.settle();
+    assert_eq!(world.ask("DELETE /v2/apps/a", Value::Null).await.status, 200);
+    world.fake.settle();
+    // The same, in other words.
+    let again = format!("{{ \"comment\": \"x\", \"apps\": [ {} ] }}", app("/a", 1));
+    let headers = [("content-type", "application/json"), ("idempotency-key", "\"ci-8812\"")];
+    let again = world.send("POST /v3/deploy", &headers, again).await;
+    assert_eq!((again.status, again.header("idempotency-replayed")), (202, "true"), "{}", again.text);
+    assert_eq!(again.json()["id"], first.json()["id"]);
+    assert_eq!(again.header("location"), first.header("location"));
+    assert_eq!(world.fake.state().n_apps(), 0, "what was done since stays");
+
+    let other = deploy(&world, &key, json!({ "apps": [app("/a", 2)] })).await;
+    assert_eq!((other.status, &other.json()["code"]), (422, &json!("E0121")));
+    let long = "x".repeat(256);
+    for key in ["", &long] {
+        let refused = deploy(&world, &[("idempotency-key", key)], json!({ "apps": [app("/a", 2)] })).await;
+        assert_eq!((refused.status, &refused.json()["code"]), (422, &json!("E0110")), "{key}");
+    }
+}
+
+#[tokio::test]
+async fn nothing_is_overwritten_that_was_not_seen() {
+    let world = World::new();
+    world.run(app("/a", 1)).await;
+    let read = world.ask("GET /v2/apps/a", Value::Null).await.json()["app"]["version"].as_str().unwrap().to_owned();
+    let quoted = format!("\"{read}\"");
+    let patch = |image: &str| json!({ "apps": [{ "id": "/a", "image": image }] });
+    assert_eq!(deploy(&world, &[("if-match", &quoted)], patch("x:2")).await.status, 202);
+    world.fake.settle();
+    let stale = deploy(&world, &[("if-match", &quoted)], patch("x:3")).await;
+    assert_eq!((stale.status, &stale.json()["code"]), (412, &json!("E0213")), "{}", stale.text);
+    assert_eq!(image_of(&world, "/a"), "x:2");
+    assert_eq!(deploy(&world, &[("if-match", "*")], patch("x:3")).await.status, 202);
+    let none = deploy(&world, &[("if-match", "*")], json!({ "apps": [app("/new", 1)] })).await;
+    assert_eq!(none.status, 404);
+    for (value, apps) in [("yesterday", json!([app("/a", 1)])), ("*", json!([app("/a", 1), app("/b", 1)]))] {
+        let refused = deploy(&world, &[("if-match", value)], json!({ "apps": apps })).await;
+        assert_eq!((refused.status, &refused.json()["code"]), (422, &json!("E0110")));
+    }
+}
+
+#[tokio::test]
+async fn what_is_so_already_is_told_as_unchanged() {
+    let world = World::new();
+    world.run(app("/a", 1)).await;
+    let answer = deploy(&world, &[], json!({ "apps": [app("/a", 1)] })).await.json();
+    assert_eq!((&answer["status"], &answer["unchanged"]), (&json!("succeeded"), &json!(["/a"])));
+    let both = deploy(&world, &[], json!({ "apps": [app("/a", 1), app("/b", 1)] })).await.json();
+    assert_eq!((&both["status"], &both["unchanged"]), (&json!("running"), &json!(["/a"])));
+}
+
+#[tokio::test]
+async fn a_deployment_is_paused_continued_cancelled_and_rolled_back() {
+    let world = World::new();
+    let started = deploy(&world, &[], json!({ "apps": [app("/a", 1)] })).await.json();
+    let path = format!("/v3/deployments/{}", started["id"].as_str().unwrap());
+    let paused = world.ask(&format!("POST {path}/pause"), Value::Null).await;
+    assert_eq!((paused.status, &paused.json()["paused"]["by"]), (200, &json!({ "address": "unknown" })));
+    assert!(paused.json()["waiting"][0].as_str().unwrap().starts_with("it was paused by unknown"));
+    world.fake.settle();
+    assert_eq!(world.tasks("/a").await.len(), 0);
+    let goes_on = world.ask(&format!("POST {path}/continue"), Value::Null).await.json();
+    assert_eq!(goes_on.get("paused"), None);
+    world.fake.settle();
+    assert_eq!(world.tasks("/a").await.len(), 1);
+    for what in ["pause", "continue", "cancel", "rollback"] {
+        let ended = world.ask(&format!("POST {path}/{what}"), Value::Null).await;
+        assert_eq!((ended.status, &ended.json()["code"]), (409, &json!("E0217")), "{what}");
+        let none = world.ask(&format!("POST /v3/deployments/none/{what}"), Value::Null).await;
+        assert_eq!((none.status, &none.json()["code"]), (404, &json!("E0202")), "{what}");
+    }
+
+    let second = deploy(&world, &[], json!({ "apps": [{ "id": "/a", "image": "x:2" }] })).await.json();
+    let path = format!("/v3/deployments/{}", second["id"].as_str().unwrap());
+    let back = world.ask(&format!("POST {path}/rollback"), Value::Null).await;
+    assert_eq!(back.status, 202);
+    assert_eq!(
+        back.header("location"),
+        format!("http://ekiden:8080/v3/deployments/{}", back.json()["id"].as_str().unwrap())
+    );
+    let ended = world.ask(&format!("GET {path}"), Value::Null).await.json();
+    assert_eq!(
+        (&ended["status"], &ended["by"], &ended["exitCode"]),
+        (&json!("rolled-back"), &back.json()["id"], &json!(5))
+    );
+    world.fake.settle();
+    let third = deploy(&world, &[], json!({ "apps": [{ "id": "/a", "image": "x:3" }] })).await.json();
+    let path = format!("/v3/deployments/{}", third["id"].as_str().unwrap());
+    let cancelled = world.ask(&format!("POST {path}/cancel"), Value::Null).await.json();
+    assert_eq!((&cancelled["status"], &cancelled["exitCode"]), (&json!("cancelled"), &json!(9)));
+}
+
+#[tokio::test]
+async fn whoever_waits_is_answered_at_the_end_by_any_member() {
+    let leader = Served::start(World::new(), Limits::default()).await;
+    let started = deploy(&leader.world, &[], json!({ "apps": [app("/a", 1)] })).await.json();
+    let path = format!("/v3/deployments/{}", started["id"].as_str().unwrap());
+    let none = leader.world.ask(&format!("GET {path}?wait=0"), Value::Null).await.json();
+    assert_eq!(none["status"], "running");
+    for wait in ["soon", "2h", "-1s", ""] {
+        let refused = leader.world.ask(&format!("GET {path}?wait={wait}"), Value::Null).await;
+        assert_eq!((refused.status, &refused.json()["code"]), (422, &json!("E0110")), "{wait}");
+    }
+
+    // It loses its office meanwhile: what it knows of the deployment's end is as true.
+    let waiting = async { leader.exchange(&get(&format!("{path}?wait=30s"), "")).await };
+    let ending = async {
+        tokio::time::sleep(Duration::from_millis(150)).await;
+        leader.follows(None);
+        leader.world.fake.settle();
+    };
+    let (answer, ()) = tokio::join!(waiting, ending);
+    assert!(answer.starts_with("HTTP/1.1 200") && answer.contains("\"status\":\"succeeded\""), "{answer}");
+}
+
+/// Has the only instance of an app end, and what it left behind told a moment later.
+fn crash(world: &World, with_evidence: bool) {
+    let state = world.fake.state();
+    let instance = state.instances().next().unwrap().clone();
+    let end = End { kind: EndKind::Failed, exit_code: Some(3), message: "exited with code 3".to_owned() };
+    let line = LogLine { at: String::new(), stream: Stream::Stderr, text: "no such table: users".to_owned() };
+    let evidence = Evidence { exit_code: Some(3), lines: vec![line], ..Evidence::default() };
+    let observation = Observation {
+        instance: instance.id,
+        judged_by: Timestamp::default(),
+        trial: None,
+        seen: Seen::Ended(end),
+        evidence: with_evidence.then(|| Arc::new(evidence)),
+    };
+    let report =
+        Command::Report { node: instance.node.clone(), observations: vec![observation], destroyed: Vec::new() };
+    world.fake.apply(Principal::Agent(instance.node.clone()), report).unwrap();
+}
+
+#[tokio::test]
+async fn a_failure_is_told_with_the_last_lines_also_if_they_come_later() {
+    let world = World::new();
+    let mut definition = app("/a", 1);
+    definition["healthChecks"] = json!([]);
+    let body = json!({ "apps": [definition], "deadline": "10s" });
+    let started = deploy(&world, &[], body).await.json();
+    let line = format!("GET /v3/deployments/{}?wait=30s", started["id"].as_str().unwrap());
+    world.fake.plan();
+    crash(&world, false);
+    let waiting = world.ask(&line, Value::Null);
+    let ending = async {
+        world.fake.pass_ms(11_000);
+        world.fake.plan();
+        tokio::time::sleep(Duration::from_millis(300)).await;
+        crash(&world, true);
+    };
+    let (answer, ()) = tokio::join!(waiting, ending);
+    let told = answer.json();
+    assert_eq!((&told["status"], &told["exitCode"]), (&json!("failed"), &json!(3)), "{told}");
+    assert_eq!(told["evidence"][0]["lines"][0]["text"], "no such table: users", "{told}");
+}
+
+/// The events of a stream: names, ids and data.
+async fn events(world: &World, path: &str, last: Option<&str>) -> Vec<(String, String, Value)> {
+    let mut request = Request::get(path).header("host", "ekiden:8080").header("accept", "text/event-stream");
+    if let Some(last) = last {
+        request = request.header("last-event-id", last);
+    }
+    let response = world.router.clone().oneshot(request.body(Body::empty()).unwrap()).await.unwrap();
+    assert_eq!(response.headers()["content-type"], "text/event-stream;charset=UTF-8");
+    let body = response.into_body().collect();
+    let body = tokio::time::timeout(Duration::from_secs(20), body).await.expect("it ends with the result").unwrap();
+    let text = String::from_utf8(body.to_bytes().to_vec()).unwrap();
+    let field = |frame: &str, name: &str| {
+        frame.lines().find_map(|it| it.strip_prefix(name)).unwrap_or_default().trim().to_owned()
+    };
+    let frames = text.split("\r\n\r\n").filter(|it| !it.trim().is_empty());
+    let read = |it| (field(it, "event:"), field(it, "id:"), serde_json::from_str(&field(it, "data:")).unwrap());
+    frames.map(read).collect()
+}
+
+#[tokio::test]
+async fn a_stream_tells_a_deployment_from_its_beginning_to_its_result() {
+    let world = World::new();
+    world.run(app("/other", 1)).await;
+    let started = deploy(&world, &[], json!({ "apps": [app("/a", 1)] })).await.json();
+    let path = format!("/v3/deployments/{}/events", started["id"].as_str().unwrap());
+    let (told, ()) = tokio::join!(events(&world, &path, None), async {
+        world.fake.plan();
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        world.fake.settle();
+    });
+    let names: Vec<_> = told.iter().map(|it| it.0.as_str()).collect();
+    assert_eq!(
+        names,
+        [
+            "deployment-started",
+            "instance-launched",
+            "instance-running",
+            "instance-healthy",
+            "deployment-settled",
+            "result",
+        ]
+    );
+    assert_eq!((&told[1].2["app"], &told[5].2["status"]), (&json!("/a"), &json!("succeeded")));
+
+    let rest = events(&world, &path, Some(&told[2].1)).await;
+    assert_eq!(rest, told[3..], "behind what it has");
+    let done = world.head(&format!("GET {path}"), &[("accept", "text/event-stream"), ("last-event-id", "end")]).await;
+    assert_eq!(done.0, 204, "browsers come back until they are told that there is nothing more");
+
+    world.fake.forget_events();
+    let late = events(&world, &path, None).await;
+    let names: Vec<_> = late.iter().map(|it| it.0.as_str()).collect();
+    assert_eq!(names, ["state", "result"], "what is forgotten is told as it came out");
+}

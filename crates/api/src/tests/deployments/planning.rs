@@ -1,0 +1,65 @@
+//! `POST /v3/plan`: what a deploy would do, and doing exactly that.
+
+use crate::tests::world::{Answer, World, app};
+use serde_json::{Value, json};
+
+async fn plan(world: &World, apps: Value) -> Value {
+    let answer = world.ask("POST /v3/plan", json!({ "apps": apps })).await;
+    assert_eq!(answer.status, 200, "{}", answer.text);
+    answer.json()
+}
+
+async fn deploy(world: &World, apps: Value, token: &Value) -> Answer {
+    world.ask("POST /v3/deploy", json!({ "apps": apps, "plan": token })).await
+}
+
+#[tokio::test]
+async fn a_plan_says_what_the_deploy_will_do() {
+    let world = World::new();
+    world.run(app("/a", 2)).await;
+    let index = world.fake.state().index();
+    let wanted = json!([{ "id": "/a", "image": "x:2" }, app("/b", 1)]);
+    let told = plan(&world, wanted.clone()).await;
+    assert_eq!(told["changes"], 2, "{told}");
+    let a = &told["apps"][0];
+    assert_eq!((&a["id"], &a["action"], &a["step"]), (&json!("/a"), &json!("update"), &json!(1)));
+    assert_eq!(a["diff"], json!([{ "path": "/container/docker/image", "before": "nginx:1.25", "after": "x:2" }]));
+    assert_eq!((&a["launches"], &a["ends"], &a["stays"]), (&json!(2), &json!(2), &json!(0)));
+    let b = &told["apps"][1];
+    assert_eq!((&b["action"], b.get("diff"), &b["launches"]), (&json!("create"), None, &json!(1)));
+    assert!(b["warnings"].to_string().contains("one instance"), "{b}");
+    assert_eq!(world.fake.state().index(), index, "nothing is written");
+
+    let done = deploy(&world, wanted.clone(), &told["token"]).await;
+    assert_eq!(done.status, 202, "{}", done.text);
+    world.fake.settle();
+    let again = plan(&world, wanted).await;
+    assert_eq!((&again["changes"], &again["apps"], &again["unchanged"]), (&json!(0), &json!([]), &json!(["/a", "/b"])));
+}
+
+#[tokio::test]
+async fn what_has_changed_since_is_not_carried_out() {
+    let world = World::new();
+    world.run(app("/a", 2)).await;
+    let wanted = json!([{ "id": "/a", "image": "x:2" }]);
+    let token = plan(&world, wanted.clone()).await["token"].clone();
+    let other = deploy(&world, json!([{ "id": "/a", "image": "x:3" }]), &token).await;
+    assert_eq!((other.status, &other.json()["code"]), (412, &json!("E0218")));
+    assert_eq!(world.ask("PUT /v2/apps/a", json!({ "instances": 3 })).await.status, 200);
+    world.fake.settle();
+    assert_eq!(deploy(&world, wanted.clone(), &token).await.status, 412);
+    let token = plan(&world, wanted.clone()).await["token"].clone();
+    assert_eq!(deploy(&world, wanted, &token).await.status, 202);
+}
+
+#[tokio::test]
+async fn who_holds_an_app_is_said_and_the_rest_too() {
+    let world = World::new();
+    world.run(app("/a", 2)).await;
+    assert_eq!(world.ask("PUT /v2/apps/a", json!({ "cmd": "sleep 1" })).await.status, 200);
+    let told = plan(&world, json!([{ "id": "/a", "image": "x:2" }])).await;
+    assert_eq!((&told["refused"]["code"], &told["refused"]["status"]), (&json!("E0301"), &json!(409)));
+    assert_eq!(told["apps"][0]["action"], "update");
+    let wrong = world.ask("POST /v3/plan", json!({ "apps": [{ "id": "/none", "image": "x:2" }] })).await;
+    assert_eq!((wrong.status, &wrong.json()["code"]), (404, &json!("E0201")));
+}

@@ -1,0 +1,93 @@
+//! How `/v3` says no, and that `/v2` says it as Marathon does.
+
+use crate::tests::world::{Answer, World, app};
+use cluster::{Command, NodeId, Principal};
+use control::SubmitError;
+use serde_json::{Value, json};
+use wire::codes::Code;
+
+/// Looks at a problem, and returns its code.
+fn code(answer: &Answer) -> String {
+    let problem = answer.json();
+    assert_eq!(answer.header("content-type"), "application/problem+json", "{}", answer.text);
+    assert_eq!(problem["status"], answer.status, "{problem}");
+    let code = Code::parse(problem["code"].as_str().unwrap()).expect("a code with a page");
+    assert_eq!(problem["type"], format!("/v3/errors/{}", code.name()));
+    assert_eq!((problem["title"].as_str(), problem["hint"].as_str()), (Some(code.title()), Some(code.hint())));
+    assert!(!problem["detail"].as_str().unwrap().is_empty(), "{problem}");
+    code.name().to_owned()
+}
+
+#[tokio::test]
+async fn every_refusal_of_v3_has_a_code_and_a_hint() {
+    let world = World::new();
+    let id = "00e1de40-e1de-8000-8000-000010000000";
+    for (line, status, expect) in [
+        ("GET /v3/nodes/n%", 400, "E0101"),
+        ("GET /v3/none", 404, "E0102"),
+        ("GET //v3/none", 404, "E0102"),
+        ("DELETE /v3/nodes", 405, "E0103"),
+        ("GET /v3/logs", 422, "E0110"),
+        ("GET /v3/apps/A/explain", 422, "E0142"),
+        ("GET /v3/apps/a/explain", 404, "E0201"),
+        ("GET /v3/deployments/x", 404, "E0202"),
+        (&format!("GET /v3/deployments/{id}"), 404, "E0202"),
+        ("GET /v3/nodes/n9", 404, "E0203"),
+        ("DELETE /v3/nodes/n9", 404, "E0203"),
+        ("DELETE /v3/nodes/n1", 409, "E0501"),
+        ("DELETE /v3/orphans/x", 404, "E0207"),
+        (&format!("DELETE /v3/orphans/{id}"), 404, "E0207"),
+        ("GET /v3/errors/E9999", 404, "E0208"),
+    ] {
+        let answer = world.ask(line, Value::Null).await;
+        assert_eq!((answer.status, &*code(&answer)), (status, expect), "{line}");
+    }
+    let refused = world.send("GET /v3/nodes", &[("accept", "image/png")], "").await;
+    assert_eq!((refused.status, &*code(&refused)), (406, "E0104"));
+    let allowed = world.ask("DELETE /v3/nodes", Value::Null).await;
+    assert_eq!(allowed.header("allow"), "GET", "the headers of /v2 are there too");
+
+    world.fake.set_failure(Some(SubmitError::Unavailable { why: "no quorum".to_owned() }));
+    let answer = world.ask("GET /v3/nodes", Value::Null).await;
+    assert_eq!((answer.status, &*code(&answer), answer.header("retry-after")), (503, "E0403", "1"));
+    world.fake.set_failure(Some(SubmitError::Unknown { why: "the leader is lost".to_owned() }));
+    assert_eq!(code(&world.ask("DELETE /v3/nodes/n1", Value::Null).await), "E0405");
+}
+
+#[tokio::test]
+async fn places_and_what_is_wrong_there_are_members_of_the_problem() {
+    let world = World::new();
+    let problem = world.ask("GET /v3/apps/A/explain", Value::Null).await.json();
+    let violations = problem["violations"].as_array().unwrap();
+    assert_eq!((violations.len(), &violations[0]["path"]), (1, &json!("/id")));
+    let detail = format!("/id: {}", violations[0]["message"].as_str().unwrap());
+    assert_eq!(problem["detail"], detail);
+}
+
+#[tokio::test]
+async fn v2_says_no_as_marathon_does() {
+    let world = World::new();
+    world.fake.apply(Principal::Leader, Command::Lose { node: NodeId::new("n2") }).unwrap();
+    for (line, body) in [
+        ("GET /v2/apps/none", Value::Null),
+        ("GET /v2/none", Value::Null),
+        ("GET /none", Value::Null),
+        ("POST /v2/apps", json!({ "id": "/a", "cpus": -1 })),
+        ("DELETE /v2/apps", Value::Null),
+    ] {
+        let answer = world.ask(line, body).await;
+        assert_eq!(answer.header("content-type"), "application/json", "{line}");
+        assert!(answer.json()["message"].is_string() && answer.json().get("code").is_none(), "{line}: {}", answer.text);
+    }
+}
+
+#[tokio::test]
+async fn the_page_of_a_code_is_served() {
+    let world = World::new();
+    world.run(app("/a", 1)).await;
+    for path in ["/v3/errors/E0142", "/v3/errors/e0142"] {
+        let page = world.send(&format!("GET {path}"), &[("accept", "*/*")], "").await;
+        assert_eq!((page.status, page.header("content-type")), (200, "text/markdown; charset=utf-8"));
+        assert_eq!(page.text, Code::Invalid.page());
+    }
+}

@@ -1,0 +1,148 @@
+//! What instances use: asked of the right nodes, put together, and what is missing of it.
+
+use crate::tests::world::{World, app};
+use cluster::{AppId, InstanceId};
+use model::protocol::{InstanceUse, StatsAnswer, StatsQuery, Usage};
+use serde_json::{Value, json};
+
+/// A measurement's number at the fake's start, 2026-11-21T00:00:00Z, of which the last that all have made is the one
+/// before.
+const START: u64 = 1_795_219_200 / 5;
+
+fn instance(n: u64) -> InstanceId {
+    format!("00000000-0000-8000-8000-{n:012x}").parse().unwrap()
+}
+
+/// An instance that used so much in each of these steps: thousandths of a core, and MiB.
+fn used(n: u64, of: &str, steps: &[Option<(u64, u64)>]) -> InstanceUse {
+    InstanceUse {
+        instance: instance(n),
+        app: AppId::parse(of).unwrap(),
+        slot: Some(0),
+        cpu_milli: 500,
+        memory_limit_bytes: Some(64 << 20),
+        ended_ms: None,
+        failed: false,
+        missing: Vec::new(),
+        used: Usage {
+            cpu_micro: steps.iter().map(|it| it.map(|it| it.0 * 1_000)).collect(),
+            waiting_micro: steps.iter().map(|it| it.map(|_| n * 100_000)).collect(),
+            memory_bytes: steps.iter().map(|it| it.map(|it| it.1 << 20)).collect(),
+            ..Usage::default()
+        },
+    }
+}
+
+#[tokio::test]
+async fn of_everything_what_is_used_now_is_told() {
+    let world = World::new();
+    world.fake.set_stats("n1", vec![StatsAnswer::Used(vec![used(1, "/web", &[Some((250, 10))])]), StatsAnswer::End]);
+    world.fake.set_stats("n2", vec![StatsAnswer::Used(vec![used(2, "/db", &[Some((1_500, 30))])]), StatsAnswer::End]);
+    let told = world.ask("GET /v3/stats", Value::Null).await;
+    assert_eq!(told.status, 200, "{}", told.text);
+    let told = told.json();
+    assert_eq!(told["step"], 15);
+    assert_eq!(
+        told["instances"][1],
+        json!({
+            "instance": "web.00000000-0000-8000-8000-000000000001", "app": "/web", "node": "n1", "slot": 0,
+            "cpusAsked": 0.5, "memoryLimitBytes": 64 << 20, "failed": false,
+            "values": [{
+                "time": "2026-11-20T23:59:45.000Z", "cpus": 0.25, "waiting": 0.1, "memoryBytes": 10 << 20,
+            }],
+        })
+    );
+    assert_eq!(
+        told["total"],
+        json!([{
+            "time": "2026-11-20T23:59:45.000Z", "instances": 2, "failures": 0, "cpusAsked": 1,
+            "memoryLimitBytes": 128 << 20, "cpus": 1.75, "waiting": 0.2, "memoryBytes": 40 << 20,
+        }])
+    );
+    assert!(told.get("notices").is_none());
+    let expect = StatsQuery { first: START - 3, step: 3, count: 1, ..StatsQuery::default() };
+    assert_eq!(world.fake.stats_queries(), [expect.clone(), expect]);
+}
+
+#[tokio::test]
+async fn an_app_has_a_past() {
+    let world = World::new();
+    let old =
+        InstanceUse { ended_ms: Some((START - 10) * 5_000), failed: true, ..used(1, "/web", &[Some((100, 10)), None]) };
+    let new = used(2, "/web", &[None, Some((200, 20))]);
+    world.fake.set_stats("n1", vec![StatsAnswer::Used(vec![old]), StatsAnswer::Used(vec![new]), StatsAnswer::End]);
+    world.fake.set_stats("n2", vec![StatsAnswer::End]);
+    let told = world.ask("GET /v3/stats?app=/web&since=2m&step=1m", Value::Null).await.json();
+    let asked = world.fake.stats_queries().remove(0);
+    assert_eq!((asked.first % 12, asked.step, asked.count), (0, 12, 2), "at whole minutes");
+    assert_eq!(asked.apps, [AppId::parse("/web").unwrap()]);
+    let names: Vec<_> =
+        told["instances"].as_array().unwrap().iter().map(|it| it["instance"].as_str().unwrap()).collect();
+    assert!(names[0].ends_with('2') && names[1].ends_with('1'), "those that run come first: {names:?}");
+    assert_eq!(told["instances"][1]["endedAt"], "2026-11-20T23:59:10.000Z");
+    let total = |field: &str| [told["total"][0][field].clone(), told["total"][1][field].clone()];
+    assert_eq!(total("cpus"), [json!(0.1), json!(0.2)]);
+    assert_eq!(total("instances"), [json!(1), json!(1)]);
+    assert_eq!(total("failures"), [json!(0), json!(1)]);
+
+    for (query, first, step) in [("", 180, 1), ("&since=1h", 720, 3), ("&since=2030-01-01T00:00:00Z", 1, 1)] {
+        world.ask(&format!("GET /v3/stats?instance={}{query}", instance(1)), Value::Null).await;
+        let asked = world.fake.stats_queries().pop().unwrap();
+        assert_eq!(asked.step, step, "{query}");
+        assert!(START - asked.first >= first && START - asked.first < first + 3, "{query}: {asked:?}");
+        assert_eq!(
+            asked.first + u64::from(asked.count * asked.step),
+            (START - 1) / u64::from(step) * u64::from(step) + u64::from(step)
+        );
+    }
+}
+
+#[tokio::test]
+async fn many_instances_are_told_together() {
+    let world = World::new();
+    let all = (1..=60).map(|n| used(n, "/web", &[Some((100, 1))])).collect();
+    world.fake.set_stats("n1", vec![StatsAnswer::Used(all), StatsAnswer::End]);
+    world.fake.set_stats("n2", vec![StatsAnswer::End]);
+    let told = world.ask("GET /v3/stats?node=n1", Value::Null).await.json();
+    assert_eq!(told["instances"].as_array().unwrap().len(), 50);
+    assert_eq!((&told["leftOut"], &told["total"][0]["instances"]), (&json!(10), &json!(60)));
+    assert_eq!(world.fake.stats_queries().len(), 1, "the other node is not asked");
+}
+
+#[tokio::test]
+async fn what_is_missing_of_measurements_is_said() {
+    let world = World::new();
+    world.fake.add_node("n3", 4, 4096);
+    world.fake.set_stats("n1", vec![StatsAnswer::Used(vec![used(1, "/web", &[Some((1, 1))])]), StatsAnswer::End]);
+    world.fake.set_stats("n2", vec![StatsAnswer::Failed { reason: "it hung up".to_owned() }]);
+    let told = world.ask("GET /v3/stats", Value::Null).await.json();
+    let messages: Vec<_> =
+        told["notices"].as_array().unwrap().iter().map(|it| it["message"].as_str().unwrap()).collect();
+    assert_eq!(
+        messages,
+        [
+            "what instances on node n2 use is missing: it hung up",
+            "what instances on node n3 use is missing: its agent is not connected",
+        ]
+    );
+}
+
+#[tokio::test]
+async fn what_is_wrong_with_a_question_of_measurements_is_told_at_once() {
+    let world = World::new();
+    let wrong = world.ask("GET /v3/stats?app=/A&instance=x&since=soon&step=7s", Value::Null).await;
+    assert_eq!(wrong.status, 422);
+    for name in ["app", "instance", "since", "step"] {
+        assert!(wrong.text.contains(&format!("parameter '{name}'")), "{name}: {}", wrong.text);
+    }
+    for step in ["0s", "2h", "5ms", "-5s", ""] {
+        let wrong = world.ask(&format!("GET /v3/stats?node=n1&step={step}"), Value::Null).await;
+        assert_eq!(wrong.status, 422, "{step}");
+    }
+    let vague = world.ask("GET /v3/stats?since=1h", Value::Null).await;
+    assert!(vague.status == 422 && vague.text.contains("name what"), "{}", vague.text);
+    assert_eq!(world.ask("GET /v3/stats?app=/none", Value::Null).await.status, 404);
+    assert_eq!(world.ask("GET /v3/stats?node=none", Value::Null).await.status, 404);
+    world.run(app("/web", 1)).await;
+    assert_eq!(world.ask("GET /v3/stats?app=/web", Value::Null).await.status, 200, "nothing was measured yet");
+}

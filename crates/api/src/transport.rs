@@ -1,0 +1,16 @@
+//! HTTP building blocks that every handler uses: requests, responses, errors and connections.
+
+pub(crate) mod bodies;
+pub(crate) mod compress;
+pub(crate) mod connection;
+pub mod error;
+pub(crate) mod handlers;
+pub mod origin;
+pub mod panics;
+pub(crate) mod problem;
+pub(crate) mod proxy;
+pub mod readers;
+pub(crate) mod request;
+pub(crate) mod stream;
+pub mod ui;
+pub mod user;

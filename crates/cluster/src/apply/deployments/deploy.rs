@@ -1,0 +1,483 @@
+//! Deployments: how one is opened for changes of apps and groups, what it takes over from those that it supersedes,
+//! and how it goes from step to step.
+
+use super::versions::held_at;
+use crate::apply::Changing;
+use crate::apply::job_runs::job_plan::JobPlan;
+use crate::command::{Expect, Rejected, Scaling, Terms};
+use crate::event::Event;
+use crate::state::layers::{self, CHAIN_MAX, Overlay};
+use crate::state::level::{GROUP_ROLLBACKS, PACES};
+use model::{
+    AppId, AppSpec, Arrival, Change, Closeness, Deployment, DeploymentId, GroupSpec, Instance, Outcome, PathId, Policy,
+    Provenance, Version,
+};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The label by which an app says how long its deployments may go without progress, in seconds.
+pub const DEADLINE_LABEL: &str = "EKIDEN_DEPLOYMENT_DEADLINE";
+
+/// The label by which an app says whether its failed deployments are rolled back: `true` or `false`.
+pub const ROLLBACK_LABEL: &str = "EKIDEN_DEPLOYMENT_ROLLBACK";
+
+/// What a deployment makes of one app.
+pub(crate) enum Target {
+    /// This content. With a run version: instances that run it stay; without: those of equal content do.
+    Spec(Box<AppSpec>, Option<Version>),
+    /// What it is, in another number of instances.
+    Scaled(AppId, u32),
+    /// The same content, in new instances.
+    Restart(AppId),
+    /// Nothing: the app goes.
+    Removed(AppId),
+}
+
+impl Target {
+    pub(crate) fn app(&self) -> &AppId {
+        match self {
+            Self::Spec(spec, _) => &spec.id,
+            Self::Scaled(app, _) | Self::Restart(app) | Self::Removed(app) => app,
+        }
+    }
+
+    /// Returns the new definition, if the target has one.
+    pub(crate) fn spec(&self) -> Option<&AppSpec> {
+        if let Self::Spec(spec, _) = self { Some(spec) } else { None }
+    }
+
+    /// Whether the app keeps its names, its volumes, its ports and what it depends on.
+    pub(crate) const fn keeps_definition(&self) -> bool {
+        matches!(self, Self::Scaled(..) | Self::Restart(_))
+    }
+}
+
+/// What a deployment makes of apps and groups.
+#[derive(Default)]
+pub(crate) struct Targets {
+    pub(crate) apps: Vec<Target>,
+    /// Absent: the group goes.
+    pub(crate) groups: Vec<(PathId, Option<GroupSpec>)>,
+    /// They undo what another deployment did: when that fails as well, nobody goes back once more.
+    pub(crate) undo: bool,
+    /// Its deployment ends well only when all of the apps run as wanted, also those that are not changed.
+    pub(crate) is_order: bool,
+    pub(crate) terms: Terms,
+    /// Its app is pinned anew: the pin that it has is not in the way.
+    pub(crate) repins: bool,
+    /// They restore earlier definitions, which runs no job that has already succeeded for them.
+    pub(crate) is_rollback: bool,
+    pub(crate) jobs: JobPlan,
+}
+
+impl Targets {
+    pub(crate) fn of(apps: Vec<Target>) -> Self {
+        Self { apps, ..Self::default() }
+    }
+
+    /// Adds targets in place of any that the same apps have.
+    pub(crate) fn replace(&mut self, targets: Vec<Target>) {
+        let targets: BTreeMap<AppId, Target> = targets.into_iter().map(|it| (it.app().clone(), it)).collect();
+        self.apps.retain(|it| !targets.contains_key(it.app()));
+        self.apps.extend(targets.into_values());
+    }
+}
+
+/// What a deployment takes over from those that it supersedes.
+#[derive(Default)]
+pub(crate) struct Inherited {
+    /// Changes that are not done.
+    pub(crate) changes: Vec<(AppId, Change)>,
+    /// What their apps are brought to now; absent: nothing yet.
+    pub(crate) aims: BTreeMap<AppId, Option<Version>>,
+    /// The deployments that hand over their apps and keep observing.
+    pub(crate) predecessors: Vec<DeploymentId>,
+}
+
+impl Changing<'_> {
+    pub(crate) fn put_apps(&mut self, apps: Vec<(AppSpec, Expect)>, force: bool) -> Result<(), Rejected> {
+        for (spec, expect) in &apps {
+            self.check_expectation(&spec.id, *expect)?;
+        }
+        self.deploy(Targets::of(apps.into_iter().map(|(spec, _)| Target::Spec(Box::new(spec), None)).collect()), force)
+    }
+
+    pub(crate) fn scale_apps(&mut self, apps: &[Scaling], force: bool) -> Result<(), Rejected> {
+        for Scaling { app, expect, .. } in apps {
+            self.check_expectation(app, *expect)?;
+            if self.state.live_app(app).is_none() {
+                return Err(Rejected::NoApp { app: app.clone() });
+            }
+        }
+        let targets = apps.iter().map(|it| Target::Scaled(it.app.clone(), it.instances)).collect();
+        self.deploy(Targets::of(targets), force)
+    }
+
+    pub(crate) fn restart_app(&mut self, app: &AppId, force: bool) -> Result<(), Rejected> {
+        self.live_app(app)?;
+        self.deploy(Targets::of(vec![Target::Restart(app.clone())]), force)
+    }
+
+    pub(crate) fn remove_app(&mut self, app: &AppId, force: bool) -> Result<(), Rejected> {
+        self.live_app(app)?;
+        self.deploy(Targets::of(vec![Target::Removed(app.clone())]), force)
+    }
+
+    pub(crate) fn scale_down_by(&mut self, victims: &[Arc<Instance>], force: bool) -> Result<(), Rejected> {
+        let mut by_app: BTreeMap<&AppId, u32> = BTreeMap::new();
+        for victim in victims {
+            *by_app.entry(&victim.app).or_default() += 1;
+        }
+        let targets = by_app.into_iter().filter_map(|(app, n)| {
+            let there = self.state.live_app(app)?.current.spec.instances;
+            Some(Target::Scaled(app.clone(), there.saturating_sub(n)))
+        });
+        let targets = targets.collect();
+        self.deploy(Targets::of(targets), force)
+    }
+
+    pub(crate) fn active(&self, id: DeploymentId) -> Result<Arc<Deployment>, Rejected> {
+        let active = self.state.deployments.get(&id).filter(|it| it.is_active() && it.observes_until.is_none());
+        active.cloned().ok_or(Rejected::NoDeployment { deployment: id })
+    }
+
+    /// Opens a deployment, after the check that nobody else holds its apps.
+    pub(crate) fn deploy(&mut self, mut targets: Targets, force: bool) -> Result<(), Rejected> {
+        self.keep_service_ports(&mut targets);
+        self.keep_digests(&mut targets);
+        self.keep_addresses(&mut targets)?;
+        self.sync_release_jobs(&mut targets)?;
+        let scaled_while_blocked = self.scaled_while_blocked(&targets);
+        self.plan_jobs(&mut targets)?;
+        self.check_paths(&targets)?;
+        self.check_persistent_volumes(&targets)?;
+        self.check_external_volumes(&targets)?;
+        self.check_secrets(&targets)?;
+        self.check_run_policies(&targets)?;
+        self.check_services(&targets)?;
+        self.check_service_ports(&targets)?;
+        self.check_locks(&targets)?;
+        let held = targets.apps.iter().filter_map(|it| Some((it, self.state.apps.get(it.app())?.deployment?)));
+        let matters = |it: &Target| targets.is_order || self.is_change(it);
+        let holders: BTreeSet<DeploymentId> = held.filter(|it| matters(it.0)).map(|it| it.1).collect();
+        let observers: BTreeMap<DeploymentId, _> =
+            holders.iter().filter(|_| !force).filter_map(|it| Some((*it, self.min_live_ends(*it)?))).collect();
+        let yields = |it: DeploymentId| {
+            observers.contains_key(&it) || self.is_sleep(it) || self.fixes_port_conflict(it, &targets)
+        };
+        if !force && !holders.iter().copied().all(yields) {
+            return Err(Rejected::Locked { deployments: holders.into_iter().collect() });
+        }
+        let max = self.state.settings.max_deployments;
+        if self.state.active.len() >= max as usize && !force {
+            return Err(Rejected::TooManyDeployments { max });
+        }
+        let mut inherited = Inherited { predecessors: observers.keys().copied().collect(), ..Inherited::default() };
+        for holder in holders.iter().filter_map(|it| self.state.deployments.get(it)) {
+            inherited.changes.extend(self.unfinished(holder));
+            inherited.aims.extend(self.aims_of(holder));
+        }
+        let steps = self.steps(&targets, &inherited.changes)?;
+        self.put_off_sleep(&targets.apps.iter().map(|it| it.app().clone()).collect());
+        let id = self.next_deployment();
+        for holder in holders {
+            match observers.get(&holder) {
+                Some(until) => self.hand_over(holder, *until),
+                None => self.end_deployment(holder, Outcome::Superseded { by: id }),
+            }
+        }
+        for (app, instances) in scaled_while_blocked.iter().filter(|it| !targets.jobs.unblocks(&it.0)) {
+            self.scale_fallback(app, *instances);
+            inherited.aims.remove(app);
+        }
+        self.deploy_as(id, targets, inherited, &steps);
+        Ok(())
+    }
+
+    /// Whether a deployment only puts apps to sleep: who wants something of them meanwhile wakes them, and need not wait.
+    fn is_sleep(&self, holder: DeploymentId) -> bool {
+        let sleeps = |app: &AppId| {
+            let is_down = self.state.live_app(app).is_some_and(|it| it.current.spec.instances == 0);
+            let around = self.state.environment_of(&PathId::from(app)).filter(|_| is_down);
+            around.is_some_and(|it| it.rest.awake.contains_key(app))
+        };
+        self.state.deployments.get(&holder).is_some_and(|it| it.changes.keys().all(sleeps))
+    }
+
+    /// An image of the same name is the same image, until somebody has it looked up again.
+    fn keep_digests(&self, targets: &mut Targets) {
+        for target in &mut targets.apps {
+            let Target::Spec(spec, _) = target else { continue };
+            let Some(app) = self.state.live_app(&spec.id).filter(|it| !it.current.spec.run.digests.is_empty()) else {
+                continue;
+            };
+            let known = &app.current.spec.run.digests;
+            let is_open = |it: &&str| !spec.run.digests.contains_key(*it);
+            let kept = spec.run.tagged().filter(is_open).filter_map(|it| known.get_key_value(it));
+            let kept: Vec<_> = kept.map(|(name, digest)| (name.clone(), digest.clone())).collect();
+            if !kept.is_empty() {
+                spec.run.digests.extend(kept);
+            }
+        }
+    }
+
+    /// What a deployment has still to do: whoever takes over from it does that too, or an accepted change would be
+    /// left half done, with nobody to finish it.
+    pub(crate) fn unfinished(&self, holder: &Deployment) -> Vec<(AppId, Change)> {
+        let held = |app: &AppId| self.state.apps.get(app).is_some_and(|app| app.deployment == Some(holder.id));
+        let open = holder.changes.iter().filter(|(app, it)| !it.settled && held(app));
+        open.map(|(app, it)| (app.clone(), it.clone())).collect()
+    }
+
+    /// What the apps that a deployment holds are brought to now.
+    pub(crate) fn aims_of(&self, holder: &Deployment) -> BTreeMap<AppId, Option<Version>> {
+        let held = holder.changes.keys().filter_map(|it| self.state.apps.get(it));
+        let held = held.filter(|it| it.deployment == Some(holder.id));
+        held.map(|it| (it.id.clone(), it.aim().map(|it| it.version))).collect()
+    }
+
+    /// In which step each app's turn comes, from 1; removals come first of all.
+    pub(crate) fn steps(
+        &self,
+        targets: &Targets,
+        carried: &[(AppId, Change)],
+    ) -> Result<BTreeMap<AppId, u32>, Rejected> {
+        if let [target] = &targets.apps[..]
+            && target.keeps_definition()
+            && carried.iter().all(|(app, _)| app == target.app())
+        {
+            // One app that depends on what it did is the only step, and in no circle that it was not in.
+            return Ok(BTreeMap::from([(target.app().clone(), 1)]));
+        }
+        let overlay = self.overlay(targets, carried, &targets.jobs.awaited);
+        let depths = layers::depths(self.state, &overlay).map_err(|layers::Cycle| Rejected::Cyclic)?;
+        if let Some((app, length)) = depths.longest.filter(|it| it.1 > CHAIN_MAX && self.changes_chains(targets)) {
+            return Err(Rejected::TooDeep { app, length, max: CHAIN_MAX });
+        }
+        let apps = depths.apps;
+        Ok(overlay.apps.keys().map(|it| (it.clone(), apps.get(it).map_or(0, |depth| depth + 1))).collect())
+    }
+
+    /// Returns the dependencies of apps and groups after the change. `awaited` has the jobs that its apps wait for.
+    pub(crate) fn overlay<'a>(
+        &'a self,
+        targets: &'a Targets,
+        carried: &[(AppId, Change)],
+        awaited: &'a BTreeMap<AppId, BTreeSet<AppId>>,
+    ) -> Overlay<'a> {
+        let mut overlay = Overlay::default();
+        for (app, change) in carried {
+            if let Some(record) = self.state.apps.get(app) {
+                let spec = change.to.map(|_| record.current.spec.policy.dependencies.as_slice());
+                overlay.apps.insert(app.clone(), spec);
+            }
+        }
+        for target in &targets.apps {
+            let dependencies = match target {
+                Target::Spec(spec, _) => Some(spec.policy.dependencies.as_slice()),
+                Target::Scaled(app, _) | Target::Restart(app) => {
+                    self.state.apps.get(app).map(|it| it.current.spec.policy.dependencies.as_slice())
+                }
+                Target::Removed(_) => None,
+            };
+            overlay.apps.insert(target.app().clone(), dependencies);
+        }
+        overlay.groups = targets.groups.iter().map(|(path, spec)| (path.clone(), spec.as_ref())).collect();
+        let carried = carried.iter().filter(|(app, _)| !targets.apps.iter().any(|it| it.app() == app));
+        let carried = carried.filter_map(|(app, _)| Some((app.clone(), self.state.app(app)?.awaited_jobs()?)));
+        overlay.awaited = carried.chain(awaited.iter().map(|(app, jobs)| (app.clone(), jobs))).collect();
+        overlay
+    }
+
+    /// Whether anything depends on what it did not depend on before: who does not is not held to what others have made
+    /// of the chain that it is in.
+    fn changes_chains(&self, targets: &Targets) -> bool {
+        let app = |it: &Target| match it {
+            Target::Spec(spec, _) => {
+                let before = self.state.live_app(&spec.id).map(|it| &it.current.spec.policy.dependencies);
+                before != Some(&spec.policy.dependencies)
+            }
+            Target::Scaled(..) | Target::Restart(_) | Target::Removed(_) => false,
+        };
+        let group = |(path, spec): &(PathId, Option<GroupSpec>)| {
+            spec.is_some() && self.state.group(path).and_then(|it| it.current()) != spec.as_ref()
+        };
+        targets.apps.iter().any(app) || targets.groups.iter().any(group)
+    }
+
+    /// Opens a deployment for what these targets change, and for what is carried over from others and not changed
+    /// again.
+    pub(crate) fn deploy_as(
+        &mut self,
+        id: DeploymentId,
+        targets: Targets,
+        inherited: Inherited,
+        steps: &BTreeMap<AppId, u32>,
+    ) {
+        let version = self.new_version();
+        let Terms { deadline_ms, rolls_back, provenance } = targets.terms;
+        let provenance = Arc::new(Provenance { by: self.principal.asker(), ..provenance });
+        let arrival = Arrival { deployment: id, provenance: Arc::clone(&provenance), failed: None };
+        let aims = inherited.aims;
+        let (undo, mut groups) = (targets.undo, targets.groups);
+        let unmade = |(path, spec): &(PathId, Option<GroupSpec>)| {
+            *spec == Some(GroupSpec::default()) && self.state.group(path).is_none() && self.state.has_group(path)
+        };
+        let unmade: BTreeSet<PathId> = groups.iter().filter(|it| unmade(it)).map(|it| it.0.clone()).collect();
+        let mut changes: BTreeMap<AppId, Change> = BTreeMap::new();
+        for target in targets.apps {
+            let insists = targets.is_order && !inherited.changes.iter().any(|(app, _)| app == target.app());
+            let app = (insists && !targets.jobs.runs.contains_key(target.app())).then(|| target.app().clone());
+            let changed = self.retarget(target, &arrival, version, &aims);
+            changes.extend(changed.or_else(|| self.bring_again(&app?, &arrival)));
+        }
+        for (app, change) in &mut changes {
+            // What a job has done is not undone by doing what it did before.
+            change.runs = targets.jobs.runs.get(app).copied().unwrap_or(change.runs && !undo);
+            if let Some(jobs) = targets.jobs.awaited.get(app) {
+                change.awaits_jobs = targets.jobs.unblocks(app);
+                self.block(app, jobs, change.awaits_jobs);
+            }
+        }
+        let changed = !changes.is_empty();
+        self.note_new_volumes(&changes);
+        for (app, change) in inherited.changes {
+            if let Some(record) = self.state.apps.get(&app).filter(|_| !changes.contains_key(&app)) {
+                // One that is on its way to this very version goes on.
+                let held = held_at(record, aims.get(&app));
+                let held = Some(held).filter(|it| it.at != Some(record.current.version));
+                self.change_app(&app, |app| {
+                    (app.deployment, app.held) = (Some(id), held);
+                    app.take_over(&arrival);
+                });
+                changes.insert(app, Change { carried: true, closeness: Closeness::default(), ..change });
+            }
+        }
+        let differs = |(path, spec): &(PathId, Option<GroupSpec>)| {
+            !unmade.contains(path) && self.state.group(path).and_then(|it| it.current()) != spec.as_ref()
+        };
+        if changes.is_empty() && !groups.iter().any(differs) {
+            // Groups that are but the paths of apps, put back as they were read: nobody has made them by that.
+            groups.retain(|(path, _)| !unmade.contains(path));
+        }
+        let groups = self.regroup(groups, version);
+        number(&mut changes, steps);
+        let unchanged = changes.is_empty();
+        // What goes without a trace has no place in the tree's history, and pushes nobody out of it.
+        let is_apart = |it: &PathId| self.state.environment_of(it).is_some();
+        let is_passing =
+            changes.keys().all(|it| is_apart(&PathId::from(it))) && groups.iter().all(|(path, _)| is_apart(path));
+        if (!unchanged || !groups.is_empty()) && !is_passing {
+            self.remember_tree(version);
+        }
+        let patience = self.patience(&changes);
+        let (deadline_ms, rolls_back) = (deadline_ms.unwrap_or(patience.0), rolls_back.unwrap_or(patience.1));
+        let live_ms = self.longest_trial(&changes);
+        let deployment = Deployment {
+            id,
+            version,
+            changes: changes.into_iter().collect(),
+            groups,
+            step: 0,
+            open: 0,
+            progress_at: self.now(),
+            deadline_ms,
+            live_ms,
+            rolls_back: rolls_back && !undo,
+            outcome: None,
+            ended_at: None,
+            failures: imbl::OrdMap::new(),
+            provenance,
+            paused: None,
+            is_rollback: targets.is_rollback && self.state.level() >= GROUP_ROLLBACKS,
+            observes_until: None,
+            predecessors: inherited.predecessors,
+        };
+        self.applied.deployment = Some(id);
+        if changed || !deployment.groups.is_empty() {
+            self.applied.version = Some(version);
+        } else if self.applied.version.is_none() {
+            // Where nothing is new, the answer names a version that is there.
+            self.applied.version = self.state.tree.get_max().copied().or(Some(version));
+        }
+        self.state.active.insert(id);
+        let deployment = self.next_step(deployment);
+        self.event(Event::DeploymentStarted { deployment });
+        if unchanged {
+            self.end_deployment(id, Outcome::Succeeded);
+        }
+    }
+
+    /// Goes on to the deployment's next step: the apps whose turn it is are no longer held.
+    pub(crate) fn next_step(&mut self, mut deployment: Deployment) -> Arc<Deployment> {
+        deployment.step += 1;
+        deployment.progress_at = self.now();
+        let turn = deployment.changes.iter().filter(|(_, it)| it.step == deployment.step && !it.settled);
+        let turn: Vec<(AppId, bool, bool)> = turn.map(|(app, it)| (app.clone(), it.replaces, it.runs)).collect();
+        deployment.open = turn.len() as u32;
+        for (app, replaces, runs) in turn {
+            if let Some(change) = deployment.changes.get_mut(&app).filter(|_| self.state.level() >= PACES) {
+                change.began = Some(self.now());
+            }
+            if let Some(held) = self.state.apps.get(&app).and_then(|it| it.held) {
+                if let Some(change) = deployment.changes.get_mut(&app) {
+                    change.before = held.at;
+                }
+                self.change_app(&app, |app| {
+                    app.held = None;
+                    if !app.is_job() {
+                        // It may be one again, and goes on with no run of this one.
+                        app.runs = None;
+                    }
+                    if replaces {
+                        // What it was till now may have failed; what it is now has not.
+                        app.begin_anew();
+                    }
+                });
+                if runs && self.state.app(&app).is_some_and(|it| !it.is_blocked()) {
+                    self.run_deployed(&app, deployment.id);
+                }
+            }
+        }
+        let deployment = Arc::new(deployment);
+        self.state.deployments.insert(deployment.id, Arc::clone(&deployment));
+        deployment
+    }
+
+    /// How long the deployment may go without progress, and whether it is rolled back then: what the changed apps
+    /// say, the least patient one of those that say something, or the operator.
+    fn patience(&self, changes: &BTreeMap<AppId, Change>) -> (u64, bool) {
+        let policies: Vec<&Policy> = changes
+            .keys()
+            .filter_map(|it| self.state.apps.get(it))
+            .map(|it| &*it.current.spec.policy)
+            .filter(|it| it.labels.contains_key(DEADLINE_LABEL) || it.labels.contains_key(ROLLBACK_LABEL))
+            .collect();
+        let seconds = |it: &&Policy| it.labels.get(DEADLINE_LABEL)?.parse::<u64>().ok();
+        let given: Vec<u64> = policies.iter().filter_map(seconds).collect();
+        let deadline_ms = match given.iter().filter(|it| **it > 0).min() {
+            Some(least) => least.saturating_mul(1000),
+            None if given.is_empty() => self.state.settings.deployment_deadline_ms,
+            None => 0,
+        };
+        let said = |text: &str| policies.iter().any(|it| it.labels.get(ROLLBACK_LABEL).is_some_and(|it| it == text));
+        (deadline_ms, said("true") || (self.state.settings.deployment_rollback && !said("false")))
+    }
+
+    /// How long a new instance of one of the changed apps must live before it counts, at the longest.
+    fn longest_trial(&self, changes: &BTreeMap<AppId, Change>) -> u64 {
+        let apps = changes.keys().filter_map(|it| self.state.apps.get(it));
+        apps.map(|it| self.state.min_live_ms(&it.current.spec.policy)).max().unwrap_or(0)
+    }
+}
+
+/// Numbers the steps from 1 on, without gaps.
+fn number(changes: &mut BTreeMap<AppId, Change>, steps: &BTreeMap<AppId, u32>) {
+    let of = |app: &AppId| steps.get(app).copied().unwrap_or(1);
+    let mut distinct: Vec<u32> = changes.keys().map(of).collect();
+    distinct.sort_unstable();
+    distinct.dedup();
+    for (app, change) in changes {
+        change.step = distinct.partition_point(|it| *it <= of(app)) as u32;
+    }
+}

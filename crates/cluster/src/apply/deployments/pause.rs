@@ -1,0 +1,63 @@
+//! Deployments that are told to do nothing for a while.
+//!
+//! Its apps are held where they are: nothing is launched or stopped for the change, and what ends by itself is replaced
+//! by what was there before the change, or, where nothing was, by the same. So a new version that fails goes no further,
+//! and no instance is missing meanwhile.
+
+use super::versions::held_at;
+use crate::apply::Changing;
+use crate::command::Rejected;
+use crate::event::Event;
+use model::{App, AppId, Change, Deployment, DeploymentId, Held, Pause};
+use std::sync::Arc;
+
+impl Changing<'_> {
+    /// Holds a deployment where it is; one that is held already stays so.
+    pub(crate) fn pause(&mut self, id: DeploymentId) -> Result<(), Rejected> {
+        let deployment = self.active(id)?;
+        if deployment.paused.is_some() {
+            return Ok(());
+        }
+        for (app, change) in self.turning(&deployment) {
+            let Some(record) = self.state.apps.get(&app) else { continue };
+            let held = self.stay(record, &change);
+            self.change_app(&app, |app| app.held = Some(held));
+        }
+        let paused = Some(Pause { by: self.principal.asker(), at: self.time(), since: self.now() });
+        let deployment = Arc::new(Deployment { paused, ..Deployment::clone(&deployment) });
+        self.state.deployments.insert(id, Arc::clone(&deployment));
+        self.event(Event::DeploymentPaused { deployment });
+        Ok(())
+    }
+
+    /// Lets a deployment go on; the time that it was held does not count against it.
+    pub(crate) fn go_on(&mut self, id: DeploymentId) -> Result<(), Rejected> {
+        let deployment = self.active(id)?;
+        let Some(pause) = &deployment.paused else { return Ok(()) };
+        let progress_at = deployment.progress_at.plus_ms(self.now().since_ms(pause.since));
+        for (app, _) in self.turning(&deployment) {
+            self.change_app(&app, |app| app.held = None);
+        }
+        let deployment = Arc::new(Deployment { paused: None, progress_at, ..Deployment::clone(&deployment) });
+        self.state.deployments.insert(id, Arc::clone(&deployment));
+        self.event(Event::DeploymentContinued { deployment });
+        Ok(())
+    }
+
+    /// The apps whose turn it is, and that are not done.
+    fn turning(&self, deployment: &Deployment) -> Vec<(AppId, Change)> {
+        let turn = deployment.changes.iter().filter(|(_, it)| it.step == deployment.step && !it.settled);
+        let own =
+            turn.filter(|(app, _)| self.state.apps.get(*app).is_some_and(|it| it.deployment == Some(deployment.id)));
+        own.map(|(app, it)| (app.clone(), it.clone())).collect()
+    }
+
+    /// Where an app stays while its deployment is paused.
+    fn stay(&self, app: &App, change: &Change) -> Held {
+        let there = self.state.kinds(&app.id).filter(|(.., one)| one.is_wanted());
+        let n = there.map(|(_, members, _)| members.ids().len() as u32).sum();
+        // A version that was forgotten meanwhile is no loss: none of its instances is left.
+        let before = change.before.filter(|it| app.versions.contains_key(it));
+        Held { at: before.or(held_at(app, None).at).or(app.removing.then_some(app.current.version)), keeps: Some(n) }
+    }
+}

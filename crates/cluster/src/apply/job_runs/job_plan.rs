@@ -1,0 +1,229 @@
+//! Decides which jobs a deployment runs, and which apps must wait for them.
+//!
+//! An app waits for its own release job, for the release job of another app in the deployment with the same image, and for
+//! unscheduled jobs in the deployment that it depends on. `gates` enforces the result.
+
+use crate::apply::Changing;
+use crate::apply::deployments::deploy::{Target, Targets};
+use crate::command::Rejected;
+use crate::state::layers;
+use crate::state::level::JOB_GATES;
+use model::{App, AppId, AppSpec, ReleaseCommand};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The jobs of one deployment.
+#[derive(Debug, Default)]
+pub(crate) struct JobPlan {
+    /// For every job in the deployment, whether the deployment runs it.
+    pub(crate) runs: BTreeMap<AppId, bool>,
+    /// For every app whose new version is blocked, the jobs that it waits for.
+    pub(crate) awaited: BTreeMap<AppId, BTreeSet<AppId>>,
+    /// Jobs and apps that the request did not ask to change, and that must not run a job as a side effect.
+    pub(crate) incidental: BTreeSet<AppId>,
+}
+
+impl JobPlan {
+    fn is_run(&self, job: &AppId) -> bool {
+        self.runs.get(job) == Some(&true)
+    }
+
+    /// Whether the deployment runs every job that `app` waits for, and so is expected to start the app's new version.
+    pub(crate) fn unblocks(&self, app: &AppId) -> bool {
+        self.awaited.get(app).is_some_and(|jobs| jobs.iter().all(|it| self.is_run(it)))
+    }
+}
+
+impl Changing<'_> {
+    /// Fills in [`Targets::jobs`], and adds the jobs that have to run again.
+    pub(crate) fn plan_jobs(&self, targets: &mut Targets) -> Result<(), Rejected> {
+        if self.state.level() < JOB_GATES || !targets.apps.iter().any(|it| self.involves_jobs(it)) {
+            return Ok(());
+        }
+        let mut plan = std::mem::take(&mut targets.jobs);
+        for target in targets.apps.iter().filter(|it| self.spec_after(it).is_some_and(|it| it.policy.is_job())) {
+            plan.runs.insert(target.app().clone(), self.is_due(target, targets, &plan));
+        }
+        let releases = self.plan_release_jobs(targets, &mut plan);
+        let retried = self.plan_blocked_apps(targets, &mut plan)?;
+        targets.replace(retried);
+        self.plan_waiting_apps(targets, &releases, &mut plan);
+        // A retry changes no definition. Restarting gives it a new version, and with that the newest secret values.
+        for target in &mut targets.apps {
+            let is_retry = plan.is_run(target.app()) || plan.awaited.contains_key(target.app());
+            if is_retry && !self.is_change(target) {
+                *target = Target::Restart(target.app().clone());
+            }
+        }
+        targets.jobs = plan;
+        Ok(())
+    }
+
+    fn involves_jobs(&self, target: &Target) -> bool {
+        let is_gated = self.state.live_app(target.app()).is_some_and(|it| !it.gate.is_open());
+        is_gated || self.spec_after(target).is_some_and(|it| it.policy.is_job())
+    }
+
+    /// Returns the app's definition after the change, apart from its number of instances.
+    fn spec_after<'a>(&'a self, target: &'a Target) -> Option<&'a AppSpec> {
+        let stored = || self.state.live_app(target.app()).map(|it| &it.current.spec);
+        if target.keeps_definition() { stored() } else { target.spec() }
+    }
+
+    /// Whether the change runs a job for its own sake, regardless of apps that wait for it.
+    fn is_due(&self, target: &Target, targets: &Targets, plan: &JobPlan) -> bool {
+        let stored = self.state.live_app(target.app());
+        let is_suspended = stored.is_some_and(|it| it.current.spec.instances == 0);
+        // The deployment that this one replaces was waiting for the run.
+        let is_in_progress = |job: &App| self.state.change_of(job).is_some_and(|it| it.runs && !it.settled);
+        if targets.is_rollback {
+            return false;
+        }
+        if plan.incidental.contains(target.app()) {
+            return stored.is_some_and(|it| is_in_progress(it));
+        }
+        match (target, stored) {
+            (Target::Restart(_), Some(_)) => !is_suspended,
+            (Target::Scaled(id, instances), Some(job)) => {
+                *instances > 0 && is_suspended && job.owes_run() && self.state.release_owner(id).is_none()
+            }
+            (Target::Spec(spec, _), _) if spec.instances == 0 || !spec.is_unscheduled_job() => false,
+            (Target::Spec(..), None) => true,
+            (Target::Spec(spec, _), Some(job)) => {
+                let is_asked_again = targets.is_order || is_suspended;
+                job.current.spec.run != spec.run
+                    || (is_asked_again && job.owes_run())
+                    || (is_in_progress(job) && self.is_change(target))
+            }
+            (Target::Removed(_) | Target::Restart(_) | Target::Scaled(..), _) => false,
+        }
+    }
+
+    /// Runs the release job of every app whose image, environment or release command is new. Returns those jobs.
+    fn plan_release_jobs(&self, targets: &Targets, plan: &mut JobPlan) -> BTreeSet<AppId> {
+        let requested: BTreeMap<&AppId, &Target> = targets.apps.iter().map(|it| (it.app(), it)).collect();
+        let mut releases = BTreeSet::new();
+        for spec in targets.apps.iter().filter_map(Target::spec) {
+            let Some((command, job)) = self.requested_release_command(spec, &requested).zip(spec.id.release_job())
+            else {
+                continue;
+            };
+            let is_new = match self.state.live_app(&spec.id) {
+                _ if plan.incidental.contains(&spec.id) => false,
+                None => true,
+                Some(app) if targets.is_rollback => !app.versions.values().any(|it| is_same_release(&it.spec, spec)),
+                Some(app) => {
+                    let container = |it: ReleaseCommand| it.container(&app.current.spec.run);
+                    self.state.release_command(&app.current.spec).map(container) != Some(command.container(&spec.run))
+                }
+            };
+            plan.runs.insert(job.clone(), is_new);
+            if is_new {
+                plan.awaited.entry(spec.id.clone()).or_default().insert(job.clone());
+                releases.insert(job);
+            }
+        }
+        releases
+    }
+
+    /// Keeps apps blocked that an earlier deployment left blocked, and retries their jobs if the change is meant to start
+    /// the blocked version. Returns the targets that the retried jobs need.
+    fn plan_blocked_apps(&self, targets: &Targets, plan: &mut JobPlan) -> Result<Vec<Target>, Rejected> {
+        let mut added = Vec::new();
+        for target in &targets.apps {
+            let (Some(app), Some(spec)) = (self.state.live_app(target.app()), self.spec_after(target)) else {
+                continue;
+            };
+            if app.deployment.is_some() && !targets.is_order && !self.is_change(target) {
+                continue;
+            }
+            let retries = !targets.undo && !plan.incidental.contains(&app.id) && self.retries(app, target);
+            for job in self.still_awaited(app, spec, targets.is_rollback) {
+                if retries {
+                    let requested = targets.apps.iter().find(|it| *it.app() == job).and_then(Target::spec);
+                    let Some(to_run) = self.job_to_retry(spec, &job, requested)? else { continue };
+                    added.push(Target::Spec(Box::new(to_run), None));
+                    plan.runs.insert(job.clone(), true);
+                }
+                plan.awaited.entry(app.id.clone()).or_default().insert(job);
+            }
+        }
+        Ok(added)
+    }
+
+    /// Whether a change to a blocked app runs its jobs again. Scaling applies to the version that runs, if there is one.
+    fn retries(&self, app: &App, target: &Target) -> bool {
+        let Target::Scaled(_, instances) = target else { return true };
+        let is_in_progress = self.state.change_of(app).is_some_and(|it| it.awaits_jobs);
+        *instances > 0 && (app.gate.fallback.is_none() || is_in_progress)
+    }
+
+    /// Returns the jobs that blocked an earlier version and block `spec` as well.
+    fn still_awaited(&self, app: &App, spec: &AppSpec, is_rollback: bool) -> BTreeSet<AppId> {
+        if is_rollback {
+            let same = || app.versions.values().filter(|it| is_same_release(&it.spec, spec));
+            let blocked: Option<Vec<_>> = same().map(|it| app.gate.blocked.get(&it.version)).collect();
+            return blocked.and_then(|it| it.last().copied().cloned()).unwrap_or_default();
+        }
+        let applies = |job: &&AppId| {
+            if job.release_owner().as_ref() == Some(&app.id) {
+                return self.state.release_command(spec).is_some() || spec.depends_on(job);
+            }
+            spec.depends_on(job) || (!app.current.spec.depends_on(job) && spec.run.image == app.current.spec.run.image)
+        };
+        app.awaited_jobs().into_iter().flatten().filter(applies).cloned().collect()
+    }
+
+    /// Returns the definition with which an awaited job runs again, or `None` if `app` no longer needs it.
+    fn job_to_retry(
+        &self,
+        app: &AppSpec,
+        id: &AppId,
+        requested: Option<&AppSpec>,
+    ) -> Result<Option<AppSpec>, Rejected> {
+        let is_own = id.release_owner().as_ref() == Some(&app.id);
+        if is_own && let Some(job) = requested.cloned().or_else(|| self.state.release_command(app)?.job(app)) {
+            return Ok(Some(job));
+        }
+        let stored = self.state.live_app(id);
+        let job = requested.or(stored.map(|it| &it.current.spec)).filter(|it| it.is_unscheduled_job());
+        if !app.depends_on(id) && job.is_none_or(|it| it.run.image != app.run.image) {
+            let (image, owner) = (&app.run.image, id.release_owner().unwrap_or_else(|| id.clone()));
+            let why = format!(
+                "the release command of '{owner}' has not succeeded for the image '{image}'; deploy both apps together, \
+                 or run `ekiden rollback {}`",
+                app.id
+            );
+            return Err(Rejected::ReleaseCommand { app: app.id.clone(), why });
+        }
+        let has_succeeded =
+            |job: &AppSpec| stored.is_some_and(|it| it.current.spec.run == job.run && it.last_run_succeeded());
+        Ok(job.filter(|it| !has_succeeded(it)).map(|it| AppSpec { instances: 1, ..it.clone() }))
+    }
+
+    /// Blocks the apps that depend on a job that runs, or that share the image of a release job that runs.
+    fn plan_waiting_apps(&self, targets: &Targets, releases: &BTreeSet<AppId>, plan: &mut JobPlan) {
+        let starts_new_containers = |spec: &&AppSpec| {
+            self.state.live_app(&spec.id).is_none_or(|it| it.current.spec.run != spec.run || it.is_blocked())
+        };
+        let is_release_job = |spec: &AppSpec| spec.id.release_owner().is_some() && plan.runs.contains_key(&spec.id);
+        let apps = targets.apps.iter().filter_map(Target::spec).filter(starts_new_containers);
+        let apps: Vec<&AppSpec> = apps.filter(|it| !is_release_job(it)).collect();
+        let jobs = targets.apps.iter().filter(|it| plan.is_run(it.app())).filter_map(|it| self.spec_after(it));
+        for job in jobs.filter(|it| it.is_unscheduled_job()).collect::<Vec<_>>() {
+            let is_release = releases.contains(&job.id) || self.state.release_owner(&job.id).is_some();
+            let shares_image = |it: &AppSpec| is_release && !job.run.image.is_empty() && it.run.image == job.run.image;
+            // The job starts after the apps that it depends on, so those cannot wait for it.
+            let prerequisites = layers::prerequisites(self.state, &self.overlay(targets, &[], &plan.awaited), &job.id);
+            for app in apps.iter().filter(|it| it.id != job.id && !prerequisites.contains(&it.id)) {
+                if app.depends_on(&job.id) || shares_image(app) {
+                    plan.awaited.entry(app.id.clone()).or_default().insert(job.id.clone());
+                }
+            }
+        }
+    }
+}
+
+/// Whether both definitions have the same containers and the same release command.
+fn is_same_release(one: &AppSpec, other: &AppSpec) -> bool {
+    one.run == other.run && one.release_command() == other.release_command()
+}

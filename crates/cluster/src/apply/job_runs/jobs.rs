@@ -1,0 +1,163 @@
+//! Runs of jobs: begun by a deployment or by a schedule, and ended with what became of their instances.
+
+use crate::apply::Changing;
+use crate::event::Event;
+use crate::state::level::JOB_GATES;
+use model::{
+    App, AppId, DeploymentId, End, EndKind, Goal, Instance, JobTerms, RunCause, RunEnd, RunOutcome, StopReason,
+    Timestamp, Version,
+};
+use std::sync::Arc;
+
+/// What became of a try.
+pub(crate) struct Tried {
+    pub(crate) outcome: RunOutcome,
+    /// Whether it was one: what could not be started has done nothing, and is started again.
+    pub(crate) has_run: bool,
+    pub(crate) exit_code: Option<i64>,
+    pub(crate) message: String,
+}
+
+impl Tried {
+    /// Somebody ended it.
+    pub(crate) const fn stopped(message: String) -> Self {
+        Self { outcome: RunOutcome::Stopped, has_run: true, exit_code: None, message }
+    }
+
+    /// It failed without an end of its own.
+    pub(crate) const fn failed(message: String) -> Self {
+        Self { outcome: RunOutcome::Failed, has_run: true, exit_code: None, message }
+    }
+}
+
+impl Changing<'_> {
+    /// A deployment has come to a job that it runs. What ran of it gives way, unless it is that very content: then it was
+    /// begun by a deployment from which this one took over.
+    pub(crate) fn run_deployed(&mut self, id: &AppId, deployment: DeploymentId) {
+        let Some(app) = self.state.live_app(id).map(Arc::clone).filter(|it| it.is_job()) else { return };
+        let runs_same = |it: &Version| app.versions.get(it).is_some_and(|it| it.run == app.current.run);
+        if app.run().is_some_and(|it| runs_same(&it.version)) {
+            return;
+        }
+        self.end_run(id, Tried::stopped("another deployment runs it anew".to_owned()));
+        let there = app.instances.iter().filter_map(|it| self.state.instances.get(it));
+        let there: Vec<Arc<Instance>> = there.filter(|it| it.is_wanted()).map(Arc::clone).collect();
+        for instance in there {
+            self.stop(&instance, StopReason::Replaced);
+        }
+        self.begin_run(id, RunCause::Deployed(deployment));
+    }
+
+    /// It is time for a run; whether that is news. Where the one before is still under way, none is begun.
+    pub(crate) fn tick(&mut self, id: &AppId, tick: Timestamp) -> bool {
+        let clock = self.time();
+        // Which times there are only the leader says: others may know another calendar.
+        let Some(app) = self.state.live_app(id).filter(|it| it.has_schedule() && tick > it.ticked(clock)) else {
+            return false;
+        };
+        let busy = app.run().map(|it| it.number);
+        let version = app.current.version;
+        let now = (clock, self.now());
+        self.change_app(id, |app| {
+            let runs = Arc::make_mut(app.runs.get_or_insert_default());
+            runs.ticked = tick;
+            if let Some(busy) = busy {
+                let under_way = runs.open.take();
+                runs.begin(RunCause::Scheduled(tick), version, now);
+                let message = format!("run {busy} was still under way");
+                runs.end(RunEnd { outcome: RunOutcome::Skipped, at: clock, exit_code: None, message });
+                runs.open = under_way;
+            }
+        });
+        if busy.is_none() {
+            self.begin_run(id, RunCause::Scheduled(tick));
+        } else {
+            self.tell_last_run(id);
+        }
+        true
+    }
+
+    fn begin_run(&mut self, id: &AppId, cause: RunCause) {
+        let now = (self.time(), self.now());
+        self.change_app(id, |app| {
+            // A scheduled job that is blocked keeps running its previous version.
+            let version = app.aim().filter(|_| app.is_blocked()).unwrap_or(&app.current).version;
+            Arc::make_mut(app.runs.get_or_insert_default()).begin(cause, version, now);
+            app.begin_anew();
+        });
+        if let Some(run) = self.state.apps.get(id).and_then(|it| it.run()).cloned() {
+            self.event(Event::RunChanged { app: id.clone(), run: Arc::new(run) });
+        }
+    }
+
+    /// The newest of a job's runs is over.
+    fn tell_last_run(&mut self, id: &AppId) {
+        let runs = self.state.apps.get(id).and_then(|it| it.runs.as_ref());
+        if let Some(run) = runs.and_then(|it| it.past.back()).cloned() {
+            self.event(Event::RunChanged { app: id.clone(), run });
+        }
+    }
+
+    /// An instance has ended, or nobody waits for it any more: where it was a job's, that is what became of a try of its run.
+    pub(crate) fn end_try(&mut self, instance: &Instance, tried: Tried) {
+        let Some(app) = self.state.apps.get(&instance.app).filter(|it| it.is_job()) else { return };
+        let Some(run) = app.run().filter(|it| it.instance == Some(instance.id)) else { return };
+        let failures = run.failures + u32::from(tried.outcome == RunOutcome::Failed && tried.has_run);
+        let attempts = JobTerms::of(&app.current.spec.policy.labels).attempts;
+        let goes_on = tried.outcome == RunOutcome::Failed && (!tried.has_run || failures < attempts);
+        let id = app.id.clone();
+        self.change_app(&id, |app| {
+            if let Some(run) = app.runs.as_mut().and_then(|it| Arc::make_mut(it).open.as_mut()) {
+                (run.failures, run.instance) = (failures, Some(instance.id));
+            }
+        });
+        if !goes_on {
+            self.end_run(&id, tried);
+        }
+    }
+
+    /// Ends the run that is under way, and the deployment that waits for it, unless all went well.
+    pub(crate) fn end_run(&mut self, id: &AppId, tried: Tried) {
+        let Some(app) = self.state.apps.get(id) else { return };
+        let Some(run) = app.run().cloned() else { return };
+        let Tried { outcome, exit_code, message, .. } = tried;
+        let waits = |it: &DeploymentId| {
+            let deployment = self.state.deployments.get(it).filter(|it| it.is_active() && it.is_turn_of(id));
+            deployment.and_then(|it| it.changes.get(id)).is_some_and(|it| it.runs && !it.settled)
+        };
+        let deployment = app.deployment.filter(|_| outcome != RunOutcome::Succeeded).filter(waits);
+        let reason = format!("run {} of job {id} {}: {message}", run.number, outcome.words());
+        let end = RunEnd { outcome, at: self.time(), exit_code, message };
+        self.change_app(id, |app| {
+            if let Some(runs) = &mut app.runs {
+                Arc::make_mut(runs).end(end);
+            }
+        });
+        self.tell_last_run(id);
+        if outcome == RunOutcome::Succeeded {
+            self.unblock_after(id, &run);
+        }
+        if let Some(deployment) = deployment {
+            self.fail(deployment, reason);
+        }
+    }
+}
+
+/// What became of the try of a job whose instance ends so, if it does by itself.
+pub(crate) fn tried(app: &App, instance: &Instance, end: &End, level: u32) -> Option<Tried> {
+    if level >= JOB_GATES && end.kind == EndKind::NotStarted && can_never_start(&end.message) {
+        return (app.is_job() && instance.goal == Goal::Run).then(|| Tried::failed(end.message.clone()));
+    }
+    let by_itself = app.is_job() && instance.goal == Goal::Run;
+    by_itself.then(|| Tried {
+        outcome: if end.kind == EndKind::Finished { RunOutcome::Succeeded } else { RunOutcome::Failed },
+        has_run: end.kind != EndKind::NotStarted,
+        exit_code: end.exit_code,
+        message: end.message.clone(),
+    })
+}
+
+/// Whether Docker's error means that the image lacks the program or the user, which no later attempt can change.
+fn can_never_start(message: &str) -> bool {
+    ["exec: ", "exec format error", "unable to find user", "unable to find group"].iter().any(|it| message.contains(it))
+}

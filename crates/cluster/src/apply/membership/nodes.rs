@@ -1,0 +1,207 @@
+//! Nodes: registered, lost, degraded, forgotten; and which of their agents' certificates count.
+
+use crate::apply::Changing;
+use crate::apply::locks::bounded;
+use crate::command::Rejected;
+use crate::event::Event;
+use crate::state::level::{CONDITIONS, REVOCATIONS};
+use imbl::{OrdMap, OrdSet};
+use model::{
+    App, Cordon, CordonTerms, Instance, Node, NodeCondition, NodeDescription, NodeId, NodeStatus, Reservation,
+    Resources,
+};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+impl Changing<'_> {
+    /// Takes a node in. Which one it is, its agent's identity says; the name is what it is called by, and only one that
+    /// is not lost is called so.
+    pub(crate) fn register(&mut self, description: NodeDescription) -> Result<(), Rejected> {
+        let named = self.state.nodes.get(&description.id).map(Arc::clone);
+        let other = named.as_ref().filter(|it| it.description.agent != description.agent);
+        if other.is_some_and(|it| !it.is_lost()) {
+            return Err(Rejected::NameTaken { node: description.id });
+        }
+        let known = match &named {
+            Some(it) if other.is_none() => Some(Arc::clone(it)),
+            _ => self.state.nodes.values().find(|it| it.description.agent == description.agent).map(Arc::clone),
+        };
+        if known.as_ref().is_some_and(|it| *it.description == description && it.status == NodeStatus::Ready) {
+            return Err(Rejected::Nothing);
+        }
+        if let Some(other) = other {
+            // Lost, and the name is another's now: it is kept under one that nobody else can have.
+            let name = format!("{}.{:016x}", other.id(), other.description.agent);
+            let displaced = NodeDescription { id: NodeId::new(&name), ..NodeDescription::clone(&other.description) };
+            let displaced = Node { description: Arc::new(displaced), ..Node::clone(other) };
+            self.rename(other.id(), displaced);
+        }
+        let node = match known {
+            Some(known) => {
+                let node = Node {
+                    description: Arc::new(description),
+                    status: NodeStatus::Ready,
+                    // Who was away may have been mended meanwhile.
+                    trouble: known.trouble.clone().filter(|_| !known.is_lost()),
+                    ..Node::clone(&known)
+                };
+                if known.id() != node.id() {
+                    self.rename(known.id(), node);
+                    return Ok(());
+                }
+                node
+            }
+            None => Node {
+                next_port: description.ports.first,
+                description: Arc::new(description),
+                status: NodeStatus::Ready,
+                used: Resources::default(),
+                ports: OrdMap::new(),
+                instances: OrdSet::new(),
+                reservations: OrdSet::new(),
+                orphans: OrdMap::new(),
+                trouble: None,
+                mute: None,
+                clock: None,
+                cordon: None,
+                wrong_since: OrdMap::new(),
+            },
+        };
+        self.put_node_and_tell(node);
+        Ok(())
+    }
+
+    /// Calls a node by another name, with all that is on it.
+    fn rename(&mut self, from: &NodeId, node: Node) {
+        let to = node.id().clone();
+        for id in &node.instances {
+            if let Some(instance) = self.state.instances.get(id) {
+                let instance = Instance { node: to.clone(), ..Instance::clone(instance) };
+                self.put_instance(instance);
+            }
+        }
+        for id in &node.reservations {
+            if let Some(reservation) = self.state.reservations.get(id) {
+                let reservation = Arc::new(Reservation { node: to.clone(), ..Reservation::clone(reservation) });
+                self.state.reservations.insert(*id, reservation);
+            }
+        }
+        // What apps remember of it is remembered of the node, not of its name.
+        let shun = |it: &&Arc<App>| it.shunned.0.contains_key(from);
+        let apps: Vec<App> = self.state.apps.values().filter(shun).map(|it| App::clone(it)).collect();
+        for mut app in apps {
+            app.shunned.renamed(from, &to);
+            self.put_app(app);
+        }
+        self.take_node_out(from);
+        self.put_node_and_tell(node);
+    }
+
+    pub(crate) fn lose(&mut self, id: &NodeId) -> Result<(), Rejected> {
+        let node = self.node(id)?;
+        if node.is_lost() {
+            return Err(Rejected::Nothing);
+        }
+        let (since, moment) = (self.time(), self.now());
+        self.put_node_and_tell(Node { status: NodeStatus::Lost { since, moment }, ..Node::clone(&node) });
+        Ok(())
+    }
+
+    pub(crate) fn hold(&mut self, lost: BTreeSet<NodeId>) -> Result<(), Rejected> {
+        if self.state.lost_together.iter().eq(&lost) {
+            return Err(Rejected::Nothing);
+        }
+        self.state.lost_together = lost.into_iter().collect();
+        Ok(())
+    }
+
+    pub(crate) fn degrade(
+        &mut self,
+        id: &NodeId,
+        reason: Option<String>,
+        mute: Option<String>,
+        clock: Option<String>,
+    ) -> Result<(), Rejected> {
+        let node = self.node(id)?;
+        let status = reason.map_or(NodeStatus::Ready, |reason| NodeStatus::Degraded { reason });
+        if node.is_lost() || (&node.status, &node.mute, &node.clock) == (&status, &mute, &clock) {
+            return Err(Rejected::Nothing);
+        }
+        let mut after = Node { status, mute, clock, ..Node::clone(&node) };
+        if self.state.level() >= CONDITIONS {
+            let (time, before) = (self.time(), node.conditions());
+            let had = |it: &NodeCondition| before.iter().any(|(kind, _)| kind == it);
+            let since = |it| node.wrong_since.get(&it).copied().filter(|_| had(&it)).unwrap_or(time);
+            // What failed to start there has times of its own.
+            let told = after.conditions().into_iter().map(|it| it.0).filter(|it| *it != NodeCondition::StartsFail);
+            after.wrong_since = told.map(|it| (it, since(it))).collect();
+        }
+        self.put_node_and_tell(after);
+        Ok(())
+    }
+
+    /// Closes a node for what is new, and has it emptied where that is meant; or opens it.
+    pub(crate) fn cordon(&mut self, id: &NodeId, terms: Option<CordonTerms>) -> Result<(), Rejected> {
+        let node = self.node(id)?;
+        if terms.is_none() && node.cordon.is_none() {
+            return Err(Rejected::Nothing);
+        }
+        let (by, since, now) = (self.principal.who().to_owned(), self.time(), self.now());
+        let cordon = terms.map(|CordonTerms { drains, reason, for_ms }| {
+            Arc::new(Cordon { drains, by, reason: bounded(reason), since, until: for_ms.map(|it| now.plus_ms(it)) })
+        });
+        self.put_node_and_tell(Node { cordon, ..Node::clone(&node) });
+        Ok(())
+    }
+
+    /// Opens a node whose time is over.
+    pub(crate) fn expire_cordon(&mut self, id: &NodeId) -> bool {
+        let now = self.now();
+        let is_over = |it: &&Arc<Node>| it.cordon.as_ref().and_then(|it| it.until).is_some_and(|it| it <= now);
+        let Some(node) = self.state.nodes.get(id).filter(is_over).map(Arc::clone) else { return false };
+        self.put_node_and_tell(Node { cordon: None, ..Node::clone(&node) });
+        true
+    }
+
+    pub(crate) fn remove_node(&mut self, id: &NodeId) -> Result<(), Rejected> {
+        let node = self.node(id)?;
+        if !node.is_lost() {
+            return Err(Rejected::NodeAlive { node: id.clone() });
+        }
+        let instances: Vec<_> = self.state.instances_on(&node).map(Arc::clone).collect();
+        for instance in instances {
+            self.remove_instance(&instance);
+        }
+        for reservation in &node.reservations {
+            self.doom(*reservation);
+            self.forget_reservation(*reservation);
+        }
+        self.take_node_out(id);
+        if self.state.level() >= REVOCATIONS {
+            self.revoke(node.description.agent);
+        }
+        Ok(())
+    }
+
+    /// Refuses all certificates that an agent has been given until now.
+    pub(crate) fn revoke(&mut self, agent: u64) {
+        let (entry, now) = (self.state.index, self.now());
+        self.state.revoked.add(agent, entry, now);
+    }
+
+    fn take_node_out(&mut self, id: &NodeId) {
+        self.state.capacity.replace(self.state.nodes.get(id).map(AsRef::as_ref), None);
+        self.state.nodes.remove(id);
+        self.state.lookups.remove_node(id);
+        self.event(Event::NodeRemoved { node: id.clone() });
+    }
+
+    pub(crate) fn node(&self, id: &NodeId) -> Result<Arc<Node>, Rejected> {
+        self.state.nodes.get(id).map(Arc::clone).ok_or_else(|| Rejected::NoNode { node: id.clone() })
+    }
+
+    fn put_node_and_tell(&mut self, node: Node) {
+        self.put_node(node.clone());
+        self.event(Event::NodeChanged { node: Arc::new(node) });
+    }
+}

@@ -1,0 +1,5 @@
+//! Commands that change persistent volumes.
+
+pub(crate) mod imports;
+pub(crate) mod volume_restore;
+pub(crate) mod volumes;

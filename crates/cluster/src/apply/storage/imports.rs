@@ -1,0 +1,186 @@
+//! Imports: new volumes are loaded while the old ones are kept, and replace them once the app is healthy on all of them.
+
+use crate::apply::Changing;
+use crate::command::Rejected;
+use crate::event::Event;
+use model::{
+    App, AppId, Baseline, Condition, DATA_LABEL, EndKind, Goal, Import, ImportOutcome, ImportSource, Instance,
+    InstanceId, PathId, Reservation, RetentionReason, StopReason, VolumeRole,
+};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+impl Changing<'_> {
+    pub(crate) fn check_no_import(app: &App) -> Result<(), Rejected> {
+        let id = &app.id;
+        match app.running_import() {
+            Some(_) => Err(Rejected::VolumeConflict(format!(
+                "an import into {id} is in progress; wait for it, or run `ekiden data cancel {id}`"
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    pub(crate) fn start_import(&mut self, id: &AppId, source: Option<ImportSource>) -> Result<(), Rejected> {
+        let app = self.live_app(id)?;
+        self.check_lock(&PathId::from(id))?;
+        Self::check_no_import(&app)?;
+        if !app.current.spec.is_resident() {
+            return Err(Rejected::VolumeConflict(format!("{id} has no persistent volume")));
+        }
+        let previous: Vec<Arc<Reservation>> = self.state.active_volumes(&app).map(Arc::clone).collect();
+        for old in &previous {
+            self.stop_volume_user(old);
+            self.set_volume_role(old.id, VolumeRole::Fallback);
+            // If the node takes no instances, placement creates the new volume on another one.
+            if self.state.nodes.get(&old.node).is_some_and(|it| it.is_open()) {
+                self.add_volume_beside(old);
+            }
+        }
+        let import = Import {
+            entry: self.state.index,
+            source,
+            started: self.time(),
+            previous: previous.iter().map(|it| it.id).collect(),
+            loaded: BTreeSet::new(),
+            outcome: None,
+            baseline: app.import.as_ref().and_then(|it| it.baseline.clone()),
+        };
+        self.put_import(id, import);
+        self.launch_without_delay(id);
+        Ok(())
+    }
+
+    /// Creates a volume on the node of `old`. It takes over the disk reservation of `old` when the import succeeds.
+    fn add_volume_beside(&mut self, old: &Reservation) {
+        let ordinal = self.next_ordinal();
+        let id = InstanceId::derive(self.state.cluster, self.state.index, ordinal);
+        self.change_node(&old.node, |node| {
+            node.reservations.insert(id);
+        });
+        self.change_app(&old.app, |app| {
+            app.reservations.insert(id);
+        });
+        let role = VolumeRole::Active;
+        self.put_volume(Reservation { id, disk_bytes: 0, holder: None, unused: true, role, ..old.clone() });
+    }
+
+    pub(crate) fn cancel_import(&mut self, id: &AppId) -> Result<(), Rejected> {
+        let app = self.live_app(id)?;
+        self.check_lock(&PathId::from(id))?;
+        if app.running_import().is_none() {
+            return Err(Rejected::VolumeConflict(format!("no import into {id} is in progress")));
+        }
+        self.abort_import(id, ImportOutcome::Cancelled);
+        Ok(())
+    }
+
+    /// Finishes the app's import if this entry made it fail or succeed.
+    pub(crate) fn advance_import(&mut self, id: &AppId) {
+        let Some(app) = self.state.apps.get(id).map(Arc::clone) else { return };
+        let Some(before) = app.running_import() else { return };
+        let mut import = before.clone();
+        let changed = self.applied.events.iter().filter_map(|it| match it {
+            Event::InstanceChanged { instance } | Event::InstanceStopping { instance } => Some(instance),
+            _ => None,
+        });
+        let holders = self.state.active_volumes(&app).filter_map(|it| self.state.volume_user(it));
+        let mut error = None;
+        for instance in changed.filter(|it| it.app == *id).chain(holders) {
+            let is_loading = |it: &InstanceId| before.loads(*it) && !before.loaded.contains(it);
+            let Some(volume) = instance.reservation.filter(is_loading) else { continue };
+            match progress(&app, instance) {
+                Progress::Pending => {}
+                Progress::Loaded => {
+                    import.loaded.insert(volume);
+                }
+                Progress::Failed(message) => error = Some(message),
+            }
+        }
+        if let Some(message) = error {
+            self.abort_import(id, ImportOutcome::Failed(message));
+            return;
+        }
+        let new: Vec<InstanceId> =
+            self.state.active_volumes(&app).map(|it| it.id).filter(|it| import.loads(*it)).collect();
+        let is_complete = self.state.active_volumes(&app).count() >= app.n_wanted() as usize;
+        if is_complete && !new.is_empty() && new.iter().all(|it| import.loaded.contains(it)) {
+            self.commit_import(&app, import);
+        } else if import != *before {
+            self.put_import(id, import);
+        }
+    }
+
+    fn commit_import(&mut self, app: &App, import: Import) {
+        for old in &import.previous {
+            self.retain_volume(*old, RetentionReason::Replaced);
+        }
+        let bytes = app.volume_definition().unwrap_or(&app.current.spec).volume_bytes();
+        for new in app.reservations.iter().copied().filter(|it| import.loads(*it)) {
+            if import.loaded.contains(&new) {
+                self.reserve_disk(new, bytes);
+            } else {
+                // The app was scaled down before this volume was loaded.
+                self.retain_volume(new, RetentionReason::ImportFailed);
+            }
+        }
+        let baseline = Baseline {
+            snapshot: import.source.as_ref().map(|it| it.requested.clone()),
+            label: app.current.spec.policy.labels.get(DATA_LABEL).cloned(),
+        };
+        self.put_import(
+            &app.id,
+            Import { outcome: Some(ImportOutcome::Succeeded), baseline: Some(baseline), ..import },
+        );
+    }
+
+    /// Returns the app to its previous volumes, if an import is running.
+    pub(crate) fn abort_import(&mut self, id: &AppId, outcome: ImportOutcome) {
+        let Some(app) = self.state.apps.get(id).map(Arc::clone) else { return };
+        let Some(import) = app.running_import() else { return };
+        for volume in app.reservations.iter().copied() {
+            if import.loads(volume) {
+                self.retain_volume(volume, RetentionReason::ImportFailed);
+            } else if import.previous.contains(&volume) {
+                self.set_volume_role(volume, VolumeRole::Active);
+            }
+        }
+        self.put_import(id, Import { outcome: Some(outcome), ..import.clone() });
+        self.match_volumes_to_instances(id);
+        self.launch_without_delay(id);
+    }
+
+    fn put_import(&mut self, id: &AppId, import: Import) {
+        self.change_app(id, |app| app.import = Some(Arc::new(import)));
+    }
+
+    /// Resets the backoff: failures on other data say nothing about the next instance.
+    fn launch_without_delay(&mut self, id: &AppId) {
+        self.change_app(id, App::begin_anew);
+        self.event(Event::BackoffReset { app: id.clone() });
+    }
+}
+
+/// What an instance on a new volume shows about the import.
+enum Progress {
+    Pending,
+    Loaded,
+    Failed(String),
+}
+
+/// An instance that a user or a deployment stopped is no failure: its replacement continues the import.
+fn progress(app: &App, instance: &Instance) -> Progress {
+    match (instance.goal, &instance.condition) {
+        (Goal::Run, Condition::Ended(end)) if end.kind == EndKind::Finished && app.is_job() => Progress::Loaded,
+        (Goal::Run, Condition::Ended(end)) if end.kind.is_failure() => Progress::Failed(end.message.clone()),
+        (Goal::Run, _) if app.is_served_by(instance) => Progress::Loaded,
+        (Goal::Stop(StopReason::Stuck), _) => {
+            Progress::Failed(format!("the instance did not start in time; last status: {}", instance.message))
+        }
+        (Goal::Stop(StopReason::Unhealthy), _) => {
+            let cause = instance.checks.iter().find_map(|it| it.last_failure_cause.as_deref());
+            Progress::Failed(format!("the instance failed its health checks: {}", cause.unwrap_or("no cause reported")))
+        }
+        _ => Progress::Pending,
+    }
+}

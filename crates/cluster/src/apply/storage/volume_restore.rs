@@ -1,0 +1,181 @@
+//! Restoring volumes: retained or spare volumes become an app's active ones.
+
+use crate::apply::Changing;
+use crate::apply::deployments::deploy::{Target, Targets};
+use crate::command::Rejected;
+use model::{App, AppId, AppSpec, Deployment, InstanceId, NodeId, PathId, Reservation, RetentionReason, VolumeRole};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// Volumes to restore, each with the role that it gets.
+type Restored = Vec<(Arc<Reservation>, VolumeRole)>;
+
+fn conflict<T>(why: String) -> Result<T, Rejected> {
+    Err(Rejected::VolumeConflict(why))
+}
+
+impl Changing<'_> {
+    pub(crate) fn restore_volumes(
+        &mut self,
+        ids: &[InstanceId],
+        id: &AppId,
+        replace: &[InstanceId],
+    ) -> Result<(), Rejected> {
+        let ids: BTreeSet<InstanceId> = ids.iter().copied().collect();
+        let volumes = with_roles(ids.into_iter().map(|it| self.restorable(it)).collect::<Result<_, _>>()?);
+        let (first, _) = volumes.first().ok_or(Rejected::Nothing)?;
+        let n_active = volumes.iter().filter(|it| it.1.is_active()).count();
+        self.check_lock(&PathId::from(id))?;
+        let app = self.state.apps.get(id).map(Arc::clone);
+        let (spec, replaced) = match &app {
+            Some(app) if app.removing => {
+                return conflict(format!("{id} is still being removed; try again when it is gone"));
+            }
+            Some(app) => {
+                Self::check_no_import(app)?;
+                (app.current.spec.clone(), self.replaced_volumes(app, n_active, replace)?)
+            }
+            None => {
+                let last = first.retention().map(|it| &it.definition).filter(|it| it.id == *id && replace.is_empty());
+                let last = last.ok_or_else(|| Rejected::NoApp { app: id.clone() })?;
+                let instances = if last.instances == 0 { 0 } else { n_active as u32 };
+                (AppSpec { instances, ..last.clone() }, Vec::new())
+            }
+        };
+        for (volume, _) in &volumes {
+            self.check_mounted(volume, &spec)?;
+        }
+        let bytes = spec.volume_bytes();
+        self.check_disk(&volumes, &replaced, bytes)?;
+        if app.is_none() {
+            self.deploy(Targets::of(vec![Target::Spec(Box::new(spec), None)]), false)?;
+        }
+        for volume in replaced {
+            self.retain_volume(volume.id, RetentionReason::Replaced);
+        }
+        self.attach(volumes, id, bytes);
+        Ok(())
+    }
+
+    /// Gives the apps that a rolled-back deployment had removed their volumes again.
+    pub(crate) fn restore_volumes_removed_by(&mut self, deployment: &Deployment) {
+        for (id, _) in deployment.changes.iter().filter(|(_, it)| it.to.is_none() && it.settled) {
+            let Some(app) = self.state.live_app(id).filter(|it| it.reservations.is_empty()) else { continue };
+            let was_removed = |it: &&Arc<Reservation>| {
+                let retention = it.retention().filter(|_| it.app == *id);
+                retention.is_some_and(|it| it.reason == RetentionReason::AppRemoved && it.entry > deployment.id.index())
+            };
+            let volumes = with_roles(self.state.reservations().filter(was_removed).map(Arc::clone).collect());
+            let bytes = app.current.spec.volume_bytes();
+            // Without disk space they stay retained, and the app starts empty.
+            if !volumes.is_empty() && self.check_disk(&volumes, &[], bytes).is_ok() {
+                self.attach(volumes, id, bytes);
+            }
+        }
+    }
+
+    fn restorable(&self, id: InstanceId) -> Result<Arc<Reservation>, Rejected> {
+        let volume = self.state.reservations.get(&id).ok_or(Rejected::NoVolume { volume: id })?;
+        let (app, node) = (&volume.app, &volume.node);
+        if volume.doomed {
+            return conflict(format!("volume {id} is being destroyed and cannot be restored"));
+        }
+        if let Some(owner) = self.state.apps.get(app).filter(|_| volume.is_attached()) {
+            self.check_lock(&PathId::from(app))?;
+            Self::check_no_import(owner)?;
+            if volume.is_active() {
+                let state = if owner.removing { "is still being removed" } else { "already has it" };
+                return conflict(format!("volume {id} is not retained: {app} {state}"));
+            }
+        }
+        if self.node(node)?.is_lost() {
+            return conflict(format!("volume {id} is on node {node}, which is lost; bring the node back first"));
+        }
+        Ok(Arc::clone(volume))
+    }
+
+    /// The active volumes that must go so that `n_restored` others can be used.
+    fn replaced_volumes(
+        &self,
+        app: &App,
+        n_restored: usize,
+        named: &[InstanceId],
+    ) -> Result<Vec<Arc<Reservation>>, Rejected> {
+        let mut active: Vec<Arc<Reservation>> = self.state.active_volumes(app).map(Arc::clone).collect();
+        if let Some(other) = named.iter().find(|id| active.iter().all(|it| it.id != **id)) {
+            return conflict(format!("volume {other} cannot be replaced: {} does not use it", app.id));
+        }
+        let n_active = active.len();
+        let slots = (app.current.spec.instances as usize).max(n_active);
+        let needed = (n_active + n_restored).saturating_sub(slots).min(n_active);
+        if needed < n_active {
+            active.retain(|it| named.contains(&it.id));
+        }
+        if active.len() < needed {
+            let id = &app.id;
+            return conflict(format!(
+                "{id} uses {n_active} volumes; choose {needed} to replace with `--replace` (see `ekiden volume list {id}`)"
+            ));
+        }
+        Ok(active)
+    }
+
+    /// Rejects a volume that the app does not declare: the app would start without that data.
+    fn check_mounted(&self, volume: &Reservation, spec: &AppSpec) -> Result<(), Rejected> {
+        let is_mounted = |path: &&str| spec.persistent_volumes().any(|it| it.container_path == *path);
+        let stored = self.state.volume_definition(volume).into_iter().flat_map(AppSpec::persistent_volumes);
+        match stored.map(|it| it.container_path.as_str()).find(|it| !is_mounted(it)) {
+            Some(path) => conflict(format!(
+                "volume {} was declared as '{path}', but {} declares no such persistent volume",
+                volume.id, spec.id
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Checks that each node can reserve `bytes` for each of the volumes.
+    fn check_disk(&self, volumes: &Restored, replaced: &[Arc<Reservation>], bytes: u64) -> Result<(), Rejected> {
+        let mut needed: BTreeMap<&NodeId, u64> = BTreeMap::new();
+        for (volume, _) in volumes {
+            let sum = needed.entry(&volume.node).or_default();
+            *sum = sum.saturating_add(bytes.saturating_sub(volume.disk_bytes));
+        }
+        for (node, needed) in needed {
+            let freed: u64 = replaced.iter().filter(|it| it.node == *node).map(|it| it.disk_bytes).sum();
+            let free = self.node(node)?.free().disk_bytes.saturating_add(freed);
+            if free < needed {
+                let (free, needed) = (free >> 20, needed >> 20);
+                return conflict(format!(
+                    "node {node} has {free} MiB of unreserved disk and the restore needs {needed} MiB; free some first"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn attach(&mut self, volumes: Restored, app: &AppId, disk_bytes: u64) {
+        for (volume, role) in volumes {
+            let id = volume.id;
+            self.reserve_disk(id, disk_bytes);
+            self.change_app(&volume.app, |it| {
+                it.reservations.remove(&id);
+            });
+            self.change_app(app, |it| {
+                it.reservations.insert(id);
+                it.begin_anew();
+            });
+            self.put_volume(Reservation { app: app.clone(), role, disk_bytes, ..Reservation::clone(&volume) });
+        }
+    }
+}
+
+/// Volumes that were spare when their app was removed become spare again, unless only such volumes are restored.
+fn with_roles(volumes: Vec<Arc<Reservation>>) -> Restored {
+    let spare_from = |it: &Reservation| it.retention()?.spare_from;
+    let has_active = volumes.iter().any(|it| spare_from(it).is_none());
+    let with_role = |volume: Arc<Reservation>| match spare_from(&volume).filter(|_| has_active) {
+        Some(from_instances) => (volume, VolumeRole::Spare { from_instances }),
+        None => (volume, VolumeRole::Active),
+    };
+    volumes.into_iter().map(with_role).collect()
+}

@@ -1,0 +1,214 @@
+//! The life cycle of persistent volumes: active, spare, retained, destroyed (`docs/volumes.md`).
+//!
+//! An app has at most as many active volumes as desired instances, apart from those whose instances still run, and
+//! instances are launched only on active volumes. A replacement therefore waits for the volume of the instance that it
+//! replaces.
+
+use crate::apply::Changing;
+use crate::command::{Rejected, VolumeNotice};
+use crate::event::Event;
+use crate::state::level::VOLUMES;
+use model::{
+    App, AppId, Change, Environment, Goal, ImportOutcome, InstanceId, PathId, Reservation, Retention, RetentionReason,
+    StopReason, VolumeChange, VolumeRole,
+};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+impl Changing<'_> {
+    pub(crate) fn change_volumes(&mut self, change: VolumeChange) -> Result<(), Rejected> {
+        if self.state.level() < VOLUMES {
+            return Err(Rejected::NotYet);
+        }
+        match change {
+            VolumeChange::Remove { volume } => self.remove_volume(volume),
+            VolumeChange::Restore { volumes, app, replace } => self.restore_volumes(&volumes, &app, &replace),
+            VolumeChange::Import { app, source } => self.start_import(&app, source),
+            VolumeChange::CancelImport { app } => self.cancel_import(&app),
+        }
+    }
+
+    /// Updates the volume roles and imports of the apps that this entry changed.
+    pub(crate) fn update_volumes(&mut self) {
+        if self.state.level() < VOLUMES {
+            return;
+        }
+        let has_volumes = |id: &&AppId| {
+            self.state.apps.get(*id).is_some_and(|it| !it.reservations.is_empty() || it.running_import().is_some())
+        };
+        let apps: Vec<AppId> = self.touched.iter().filter(has_volumes).cloned().collect();
+        for app in apps {
+            self.match_volumes_to_instances(&app);
+            self.advance_import(&app);
+        }
+    }
+
+    /// Has [`Self::update_volumes`] look at every app with a volume.
+    pub(crate) fn touch_apps_with_volumes(&mut self) {
+        if self.state.level() >= VOLUMES {
+            self.touched.extend(self.state.reservations.values().map(|it| it.app.clone()));
+        }
+    }
+
+    /// Makes surplus volumes spare, newest first, or makes spare volumes active again in the reverse order.
+    pub(crate) fn match_volumes_to_instances(&mut self, id: &AppId) {
+        let Some(app) = self.state.apps.get(id).map(Arc::clone) else { return };
+        let desired = app.n_wanted();
+        // A stopped app keeps its roles, so that it starts on the volumes that it stopped on.
+        if desired == 0 || app.aim().is_none_or(|it| !it.spec.is_resident()) {
+            return;
+        }
+        let is_held = |it: &Reservation| {
+            it.holder.and_then(|holder| self.state.instances.get(&holder)).is_some_and(|it| it.goal == Goal::Run)
+        };
+        let n_active = self.state.active_volumes(&app).count() as u32;
+        let mut changes = Vec::new();
+        if n_active > desired {
+            let free: Vec<InstanceId> =
+                self.state.active_volumes(&app).filter(|it| !is_held(it)).map(|it| it.id).collect();
+            let roles = (desired + 1..=n_active).rev().map(|from_instances| VolumeRole::Spare { from_instances });
+            changes.extend(free.into_iter().rev().zip(roles));
+        } else {
+            let due = |it: &Arc<Reservation>| match it.role {
+                VolumeRole::Spare { from_instances } if from_instances <= desired => Some((from_instances, it.id)),
+                _ => None,
+            };
+            let mut spare: Vec<(u32, InstanceId)> = self.state.volumes_of(&app).filter_map(due).collect();
+            spare.sort_unstable();
+            changes.extend(spare.into_iter().take((desired - n_active) as usize).map(|it| (it.1, VolumeRole::Active)));
+        }
+        for (volume, role) in changes {
+            self.set_volume_role(volume, role);
+        }
+    }
+
+    /// Retains the volumes of an app that is removed.
+    pub(crate) fn release_volumes(&mut self, app: &App) {
+        if self.state.level() < VOLUMES {
+            for volume in &app.reservations {
+                self.doom(*volume);
+            }
+            return;
+        }
+        self.abort_import(&app.id, ImportOutcome::Cancelled);
+        for volume in &app.reservations {
+            self.retain_volume(*volume, RetentionReason::AppRemoved);
+        }
+    }
+
+    /// Takes a volume from its app and keeps it for the retention time, unless no container has ever used it.
+    pub(crate) fn retain_volume(&mut self, id: InstanceId, reason: RetentionReason) {
+        let Some(volume) = self.state.reservations.get(&id).filter(|it| it.is_attached()).map(Arc::clone) else {
+            return;
+        };
+        self.stop_volume_user(&volume);
+        self.reserve_disk(id, 0);
+        let retention_ms = self.state.volume_retention_ms();
+        let is_empty = volume.unused && volume.holder.is_none();
+        if retention_ms == 0 || is_empty {
+            self.doom(id);
+            return;
+        }
+        let Some(app) = self.state.apps.get(&volume.app) else { return };
+        let retention = Retention {
+            reason,
+            entry: self.state.index,
+            since: self.time(),
+            until: self.now().plus_ms(retention_ms),
+            spare_from: if let VolumeRole::Spare { from_instances } = volume.role {
+                Some(from_instances)
+            } else {
+                None
+            },
+            definition: app.volume_definition().unwrap_or(&app.current.spec).clone(),
+        };
+        self.change_app(&volume.app, |app| {
+            app.reservations.remove(&id);
+        });
+        self.set_volume_role(id, VolumeRole::Retained(Arc::new(retention)));
+    }
+
+    /// Destroys a retained volume if its time is over. Returns whether it did.
+    pub(crate) fn expire_volume(&mut self, id: InstanceId) -> bool {
+        let until = self.state.reservations.get(&id).and_then(|it| it.retention()).map(|it| it.until);
+        let has_expired = until.is_some_and(|it| it <= self.now());
+        if has_expired {
+            self.doom(id);
+        }
+        has_expired
+    }
+
+    /// Destroys the volumes of an environment that has ended. Apps that had the same ids before it existed keep theirs.
+    pub(crate) fn destroy_volumes_of(&mut self, environment: &Environment) {
+        let is_its = |it: &&Arc<Reservation>| {
+            environment.path.contains(it.app.as_str()) && it.retention().is_some_and(|it| it.since >= environment.since)
+        };
+        let volumes: Vec<InstanceId> = self.state.reservations.values().filter(is_its).map(|it| it.id).collect();
+        for volume in volumes {
+            self.doom(volume);
+        }
+    }
+
+    fn remove_volume(&mut self, id: InstanceId) -> Result<(), Rejected> {
+        let volume = self.state.reservations.get(&id).map(Arc::clone).ok_or(Rejected::NoVolume { volume: id })?;
+        let app = &volume.app;
+        self.check_lock(&PathId::from(app))?;
+        if let Some(live) = self.state.live_app(app).filter(|_| volume.is_attached()) {
+            Self::check_no_import(live)?;
+        }
+        if self.state.is_volume_needed(&volume) {
+            return Err(Rejected::VolumeConflict(format!(
+                "volume {id} is in use by {app}; stop or remove the app first, or run `ekiden data clear {app}`"
+            )));
+        }
+        self.stop_volume_user(&volume);
+        self.doom(id);
+        Ok(())
+    }
+
+    /// Records which new instances of a deployment do not get the data that the user may expect.
+    pub(crate) fn note_new_volumes(&mut self, changes: &BTreeMap<AppId, Change>) {
+        let notices = changes.iter().filter(|it| it.1.to.is_some()).filter_map(|(id, change)| {
+            let app = self.state.apps.get(id).filter(|it| it.current.spec.is_resident())?;
+            let Some(from) = change.from else {
+                let has_retained = self.state.reservations().any(|it| it.app == *id && it.retention().is_some());
+                return (has_retained && app.reservations.is_empty()).then(|| (id.clone(), VolumeNotice::Retained));
+            };
+            let (before, after) = (app.versions.get(&from)?.spec.instances, app.current.spec.instances);
+            let existing = self.state.volumes_of(app).filter(|it| it.role != VolumeRole::Fallback).count() as u32;
+            let created = after.saturating_sub(before.max(existing));
+            // A stopped app that starts on its own volumes needs no explanation.
+            let reused = if before == 0 { 0 } else { after.min(existing).saturating_sub(before) };
+            let is_news = created + reused > 0 && before.max(existing) > 0;
+            is_news.then(|| (id.clone(), VolumeNotice::ScaledUp { created, reused }))
+        });
+        let notices: Vec<_> = notices.collect();
+        self.applied.volume_notices.extend(notices);
+    }
+
+    pub(crate) fn stop_volume_user(&mut self, volume: &Reservation) {
+        if let Some(instance) = self.state.volume_user(volume).map(Arc::clone) {
+            self.stop(&instance, StopReason::Killed);
+        }
+    }
+
+    pub(crate) fn set_volume_role(&mut self, id: InstanceId, role: VolumeRole) {
+        let Some(volume) = self.state.reservations.get(&id) else { return };
+        self.put_volume(Reservation { role, ..Reservation::clone(volume) });
+    }
+
+    pub(crate) fn put_volume(&mut self, volume: Reservation) {
+        let reservation = Arc::new(volume);
+        self.state.reservations.insert(reservation.id, Arc::clone(&reservation));
+        self.event(Event::ReservationChanged { reservation });
+    }
+
+    /// Changes how much of its node's disk a volume reserves.
+    pub(crate) fn reserve_disk(&mut self, id: InstanceId, disk_bytes: u64) {
+        let Some(volume) = self.state.reservations.get(&id).map(Arc::clone) else { return };
+        self.change_node(&volume.node, |node| {
+            node.used.disk_bytes = node.used.disk_bytes.saturating_sub(volume.disk_bytes).saturating_add(disk_bytes);
+        });
+        self.state.reservations.insert(id, Arc::new(Reservation { disk_bytes, ..Reservation::clone(&volume) }));
+    }
+}

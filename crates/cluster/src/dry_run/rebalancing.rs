@@ -1,0 +1,206 @@
+//! Which instances would be better off on other nodes: the real plans, played on a copy of the cluster.
+//!
+//! A node that comes back empty stays so until something new is launched. Who wants it filled before asks for this, looks
+//! at it, and has them move ([`Command::Move`]).
+
+use crate::apply::Bond;
+use crate::command::{Command, Principal};
+use crate::dry_run::rehearsal::Rehearsal;
+use crate::scheduling::gain::{Gain, MARGIN, Spot, n_on};
+use crate::scheduling::place::Rules;
+use crate::state::State;
+use crate::state::capacity::{self, Load};
+use model::{App, AppId, Instance, InstanceId, Moment, Node, NodeId};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// So many instances are moved by one order, those that gain most first; for more it is given again.
+pub const MOVES_MAX: usize = 200;
+
+/// So many moves are tried at most: each takes some tenths of a millisecond.
+const TRIES_MAX: usize = 2_000;
+
+/// What one instance's move takes, and more.
+const PLANS_MAX: usize = 50;
+
+/// Of so many apps it is said why they stay.
+const STAYS_MAX: usize = 50;
+
+/// What would become of a cluster in which instances went where they are better off.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Rebalancing {
+    /// Who moves, in the order in which it is worth it.
+    pub moves: Vec<Relocation>,
+    /// Of which apps instances would be better off elsewhere, and cannot go.
+    pub stays: BTreeMap<AppId, Why>,
+}
+
+/// An instance that is better off on another node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Relocation {
+    /// Which one.
+    pub instance: InstanceId,
+    /// Its app.
+    pub app: AppId,
+    /// Where it is.
+    pub from: NodeId,
+    /// Where its successor is placed, as the cluster is now.
+    pub to: NodeId,
+    /// What it gains.
+    pub gain: Gain,
+}
+
+/// Why an app's instances stay on a full node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Why {
+    /// Something keeps them there.
+    Bound(Bond),
+    /// The emptiest node does not take them, and why.
+    Refused(NodeId, String),
+}
+
+/// Says which instances had best move, as of `now`.
+pub fn rebalance(state: &State, now: Moment) -> Rebalancing {
+    let mut trial = Trial { state, rehearsal: Rehearsal::of(state, now), n_tries: 0, found: Rebalancing::default() };
+    // Who was told before is told anew.
+    let _ = trial.rehearsal.ask(Principal::Leader, Command::Move { instances: Vec::new() });
+    // What has moved may have made room for others.
+    while trial.look_through() {}
+    let Rebalancing { moves, mut stays } = trial.found;
+    stays.retain(|app, _| moves.iter().all(|it| it.app != *app));
+    Rebalancing { moves, stays }
+}
+
+/// A copy of the cluster in which one instance after the other is moved.
+struct Trial<'a> {
+    /// The cluster itself.
+    state: &'a State,
+    rehearsal: Rehearsal,
+    n_tries: usize,
+    found: Rebalancing,
+}
+
+impl Trial<'_> {
+    /// Has each node give what is better off elsewhere, always the fullest one; whether any did.
+    fn look_through(&mut self) -> bool {
+        let n_before = self.found.moves.len();
+        // Nodes with nothing more to give, and apps that no other node is better for.
+        let (mut done, mut content) = (BTreeSet::new(), BTreeSet::new());
+        while self.n_tries < TRIES_MAX
+            && self.found.moves.len() < MOVES_MAX
+            && let Some(node) = self.fullest(&done)
+        {
+            let moved = self.candidates(&node, &content).into_iter().find_map(|it| {
+                let moved = self.relocate(&it);
+                if moved.is_none() {
+                    content.insert(it.app.clone());
+                    self.note_refusal(&it);
+                }
+                moved
+            });
+            match moved {
+                Some(it) => self.found.moves.push(it),
+                None => drop(done.insert(node.id().clone())),
+            }
+        }
+        self.found.moves.len() > n_before
+    }
+
+    fn fullest(&self, done: &BTreeSet<NodeId>) -> Option<Arc<Node>> {
+        let state = &self.rehearsal.state;
+        let (_, id) = state.capacity.order().iter().rev().find(|(_, id)| !done.contains(id))?;
+        state.node(id).map(Arc::clone)
+    }
+
+    /// One instance of each app on a node that may be better off elsewhere: first those of which most are together, then the
+    /// largest.
+    fn candidates(&mut self, node: &Node, content: &BTreeSet<AppId>) -> Vec<Arc<Instance>> {
+        let state = &self.rehearsal.state;
+        let order = state.capacity.order();
+        let is_full = is_full(state, node);
+        let mut by_app: BTreeMap<&AppId, (u32, Option<&Arc<Instance>>)> = BTreeMap::new();
+        for it in state.instances_on(node).filter(|it| it.is_wanted()) {
+            let (n, last) = by_app.entry(&it.app).or_default();
+            *n += 1;
+            // Of those that are there now: who was moved once is not moved again.
+            *last = Some(it).filter(|it| self.state.instance(it.id).is_some()).or(*last);
+        }
+        let (mut candidates, mut bound) = (Vec::new(), Vec::new());
+        for (id, (n, last)) in by_app {
+            let Some((app, last)) = state.live_app(id).zip(last) else { continue };
+            let is_together = n > 1 && n_nodes(state, app) < order.len();
+            if !is_together && (!is_full || content.contains(id)) {
+                continue;
+            }
+            match Bond::of(state, app) {
+                Some(bond) => bound.push((id.clone(), Why::Bound(bond))),
+                None => candidates.push((Reverse((is_together, share(last, node))), Arc::clone(last))),
+            }
+        }
+        candidates.sort_by_key(|(worth, it)| (*worth, it.id));
+        for (app, why) in bound {
+            self.note(app, why);
+        }
+        candidates.into_iter().map(|it| it.1).collect()
+    }
+
+    fn note(&mut self, app: AppId, why: Why) {
+        if self.found.stays.len() < STAYS_MAX {
+            self.found.stays.entry(app).or_insert(why);
+        }
+    }
+
+    /// Takes note of why the emptiest node does not take what is on a full one.
+    fn note_refusal(&mut self, it: &Instance) {
+        let state = &self.rehearsal.state;
+        let full = state.node(&it.node).filter(|it| is_full(state, it));
+        let target = state.capacity.order().get_min().and_then(|(_, id)| state.node(id));
+        let Some(((app, _), target)) = state.live_app(&it.app).zip(full).zip(target) else { return };
+        let rules = Rules::of(state, app, self.rehearsal.now());
+        if let Some(reason) = rules.refusal(target) {
+            let why = Why::Refused(target.id().clone(), rules.detail(target, reason));
+            self.note(it.app.clone(), why);
+        }
+    }
+
+    /// Tells an instance to move, and looks what comes of it.
+    fn relocate(&mut self, it: &Instance) -> Option<Relocation> {
+        self.n_tries += 1;
+        let before = spot(&self.rehearsal.state, it)?;
+        self.rehearsal.follow(it.app.clone());
+        self.rehearsal.ask(Principal::Leader, Command::Move { instances: vec![it.id] }).ok()?;
+        self.rehearsal.run(PLANS_MAX);
+        let state = &self.rehearsal.state;
+        if state.instance(it.id).is_some_and(|it| it.is_wanted()) {
+            return None;
+        }
+        // Who was launched last has its place.
+        let successor = state.instance(*state.app(&it.app)?.instances.get_max()?)?;
+        let gain = Gain::of(before, spot(state, successor)?)?;
+        let (app, from, to) = (it.app.clone(), it.node.clone(), successor.node.clone());
+        Some(Relocation { instance: it.id, app, from, to, gain })
+    }
+}
+
+/// On how many nodes an app is.
+fn n_nodes(state: &State, app: &App) -> usize {
+    let kinds = state.kinds(&app.id).filter(|it| it.2.is_wanted());
+    kinds.flat_map(|it| it.1.places().keys()).collect::<BTreeSet<_>>().len()
+}
+
+fn spot(state: &State, instance: &Instance) -> Option<Spot> {
+    let (app, node) = (state.app(&instance.app)?, state.node(&instance.node)?);
+    Some(Spot { load: capacity::load(node), others: n_on(state, app, node.id()).saturating_sub(1) })
+}
+
+/// What an instance takes of its node.
+fn share(instance: &Instance, node: &Node) -> Load {
+    capacity::share(&instance.resources, &node.description.capacity)
+}
+
+/// Whether a node is so much fuller than the emptiest one that a move may be worth it.
+fn is_full(state: &State, node: &Node) -> bool {
+    let emptiest = state.capacity.order().get_min();
+    emptiest.is_some_and(|(load, _)| capacity::load(node) >= load.saturating_add(MARGIN))
+}

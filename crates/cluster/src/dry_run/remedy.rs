@@ -1,0 +1,350 @@
+//! What would help an app that waits for a node: the smallest changes of its definition with which all that it misses has
+//! a place.
+//!
+//! What speaks against the nodes says which changes are worth a try ([`Hurdle`]); how large they must be the search for
+//! places says; and each is believed only after it was rehearsed: the change is applied to a copy of the cluster, and
+//! planned and placed as it would be.
+
+use crate::command::{Command, Expect, Principal};
+use crate::dry_run::rehearsal::Rehearsal;
+use crate::scheduling::place::{self, Hurdle, Room, Rules};
+use crate::scheduling::rollout;
+use crate::state::State;
+use model::pattern::Patterns;
+use model::{
+    ANY_ROLE, App, AppSpec, AppVersion, Constraint, Moment, PortSpec, Resources, Timestamp, Version, WantedHostPort,
+};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// So many changes are suggested, the smallest first.
+pub const REMEDIES: usize = 3;
+
+/// So many kinds of nodes, by what speaks against them, are looked at: those that lack least.
+const KINDS_MAX: usize = 8;
+
+/// Nobody can do with less than this part of what was asked for: such a change would place something that cannot run.
+const LEAST_PART: u64 = 16;
+
+/// A rehearsal ends after so many plans: rolling updates that go instance by instance take one for each.
+const PLANS_MAX: usize = 2_000;
+
+/// A change of a definition that would place what an app misses.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Remedy {
+    /// What is changed.
+    pub fixes: Vec<Fix>,
+    /// The whole definition with it.
+    pub spec: AppSpec,
+}
+
+/// One thing that is changed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Fix {
+    /// Each instance has so many thousandths of a core, instead of so many.
+    Cpus(u64, u64),
+    /// Each instance has so many bytes of memory, instead of so many.
+    Memory(u64, u64),
+    /// Each instance has so many bytes of disk, instead of so many.
+    Disk(u64, u64),
+    /// There are so many instances, instead of so many.
+    Instances(u32, u32),
+    /// This host port is any other one.
+    Port(u16),
+    /// An update may stop all old instances first, which frees their fixed host port.
+    StopFirst,
+    /// This constraint is taken away.
+    Constraint(Constraint),
+    /// Nodes of any role will do.
+    Role,
+    /// This Docker parameter is taken away.
+    Parameter(String),
+}
+
+/// The nodes that are nearest to taking an instance.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Closest {
+    /// The first of them, by name.
+    pub node: String,
+    /// All that it lacks.
+    pub lacks: Vec<Hurdle>,
+}
+
+/// The node that is nearest to taking one more instance of an app: it lacks the fewest things, and of these the least.
+/// None if there is no node, or one takes it.
+pub fn closest(state: &State, app: &App, now: Moment) -> Option<Closest> {
+    let rules = Rules::of(state, app, now);
+    let wanted = app.aim().unwrap_or(&app.current).spec.run.resources;
+    let all = state.nodes().map(|it| (it, rules.hurdles(it)));
+    let nearest = all.min_by_key(|(_, lacks)| distance(lacks, &wanted))?;
+    let (node, lacks) = nearest;
+    (!lacks.is_empty()).then(|| Closest { node: node.id().to_string(), lacks })
+}
+
+/// The smallest changes that would place all that an app misses, the smallest of them first; none if it misses nothing,
+/// or nothing that its definition says would help.
+pub fn of(state: &State, app: &App, now: Moment) -> Vec<Remedy> {
+    let missing = rollout::missing(state, app, now);
+    if missing == 0 { Vec::new() } else { that_place(state, app, missing, now) }
+}
+
+/// The smallest changes that would place so many instances of an app elsewhere.
+pub fn that_place(state: &State, app: &App, missing: u32, now: Moment) -> Vec<Remedy> {
+    if app.removing {
+        return Vec::new();
+    }
+    let spec = &app.current.spec;
+    let mut tried: Vec<Remedy> =
+        kinds(state, app, now).iter().filter_map(|it| mend(state, app, it, missing, now)).collect();
+    if rollout::own_port_conflict(state, app).is_some() {
+        let mut stop_first = spec.clone();
+        stop_first.policy.upgrade.min_health_ppm = 0;
+        tried.push(Remedy { fixes: vec![Fix::StopFirst], spec: stop_first });
+    }
+    let there = spec.instances.saturating_sub(missing);
+    if there > 0 {
+        let fewer = AppSpec { instances: there, ..spec.clone() };
+        tried.push(Remedy { fixes: vec![Fix::Instances(there, spec.instances)], spec: fewer });
+    }
+    tried.sort_by_key(|it| (it.fixes.len(), it.fixes.iter().map(cost).sum::<u64>()));
+    tried.dedup_by(|a, b| a.spec == b.spec);
+    tried.into_iter().filter(|it| places(state, &it.spec, now)).take(REMEDIES).collect()
+}
+
+/// Whether an app of this definition would have all of its instances, found out by trying it on a copy of the cluster.
+fn places(state: &State, spec: &AppSpec, now: Moment) -> bool {
+    let mut rehearsal = Rehearsal::of(state, now);
+    let apps = vec![(spec.clone(), Expect::Any)];
+    if rehearsal.ask(Principal::Leader, Command::PutApps { apps, force: true }).is_err() {
+        return false;
+    }
+    rehearsal.run(PLANS_MAX);
+    let state = &rehearsal.state;
+    state.live_app(&spec.id).is_some_and(|it| {
+        let there = state.tally(it).new;
+        it.deployment.is_none() && it.current.spec.instances == spec.instances && there.serving >= spec.instances
+    })
+}
+
+/// What speaks against nodes, each combination once: those that are met where least is missing first. Nodes that no
+/// definition would help against are left out.
+fn kinds(state: &State, app: &App, now: Moment) -> Vec<Vec<Hurdle>> {
+    let rules = Rules::of(state, app, now);
+    let wanted = app.aim().unwrap_or(&app.current).spec.run.resources;
+    let mut kinds: BTreeMap<Vec<Hurdle>, (Distance, Vec<Hurdle>)> = BTreeMap::new();
+    for node in state.nodes() {
+        let hurdles = rules.hurdles(node);
+        if hurdles.is_empty() || !hurdles.iter().all(Hurdle::yields) {
+            continue;
+        }
+        let found = (distance(&hurdles, &wanted), hurdles);
+        let kind = found.1.iter().map(without_amount).collect();
+        match kinds.get_mut(&kind) {
+            Some(best) if best.0 <= found.0 => {}
+            Some(best) => *best = found,
+            None => drop(kinds.insert(kind, found)),
+        }
+    }
+    let mut kinds: Vec<_> = kinds.into_values().collect();
+    kinds.sort();
+    kinds.into_iter().take(KINDS_MAX).map(|it| it.1).collect()
+}
+
+fn without_amount(it: &Hurdle) -> Hurdle {
+    match it {
+        Hurdle::Cpus(_) => Hurdle::Cpus(0),
+        Hurdle::Memory(_) => Hurdle::Memory(0),
+        Hurdle::Disk(_) => Hurdle::Disk(0),
+        Hurdle::Ports(_) => Hurdle::Ports(0),
+        other => other.clone(),
+    }
+}
+
+/// How far a node is from taking an instance; less is nearer.
+type Distance = (bool, usize, u64);
+
+fn distance(lacks: &[Hurdle], wanted: &Resources) -> Distance {
+    let part = |short: u64, of: u64| short.saturating_mul(1_000_000).checked_div(of).unwrap_or(0);
+    let parts = lacks.iter().map(|it| match it {
+        Hurdle::Cpus(short) => part(*short, wanted.cpu_milli),
+        Hurdle::Memory(short) => part(*short >> 20, wanted.memory_bytes >> 20),
+        Hurdle::Disk(short) => part(*short >> 20, wanted.disk_bytes >> 20),
+        _ => 0,
+    });
+    (!lacks.iter().all(Hurdle::yields), lacks.len(), parts.sum())
+}
+
+/// How much of what was asked for is given up, parts per million.
+fn cost(fix: &Fix) -> u64 {
+    let part = |now: u64, before: u64| 1_000_000 - now.saturating_mul(1_000_000).checked_div(before).unwrap_or(0);
+    match fix {
+        Fix::Cpus(now, before) | Fix::Memory(now, before) | Fix::Disk(now, before) => part(*now, *before),
+        Fix::Instances(now, before) => part(u64::from(*now), u64::from(*before)),
+        Fix::StopFirst => 0,
+        // Somebody may know the port by heart; a rule was made for a reason.
+        Fix::Port(_) => 100_000,
+        Fix::Constraint(_) | Fix::Role | Fix::Parameter(_) => 500_000,
+    }
+}
+
+/// A definition without these hurdles, in which all that is missing has a place; none if that is not enough.
+fn mend(state: &State, app: &App, hurdles: &[Hurdle], missing: u32, now: Moment) -> Option<Remedy> {
+    let wanted = &app.current.spec;
+    let (mut spec, mut fixes, mut short) = (wanted.clone(), Vec::new(), Vec::new());
+    for hurdle in hurdles {
+        match hurdle {
+            Hurdle::Cpus(_) | Hurdle::Memory(_) | Hurdle::Disk(_) => short.push(Amount::of(hurdle)?),
+            Hurdle::Port(port) => {
+                // In the host network all ports are asked for by one word, and given up by it.
+                let gives_all = spec.run.require_ports;
+                let given = |it: &&mut PortSpec| gives_all || it.host_port == WantedHostPort::Fixed(*port);
+                for it in spec.run.ports.iter_mut().filter(given) {
+                    it.host_port = WantedHostPort::Any;
+                }
+                spec.run.require_ports = false;
+                fixes.push(Fix::Port(*port));
+            }
+            Hurdle::Constraint(constraint) => {
+                spec.policy.constraints.retain(|it| it != constraint);
+                fixes.push(Fix::Constraint(constraint.clone()));
+            }
+            Hurdle::Role => {
+                spec.policy.accepted_roles = vec![ANY_ROLE.to_owned()];
+                fixes.push(Fix::Role);
+            }
+            Hurdle::Parameter(parameter) => {
+                let asked =
+                    |(name, value): &(String, String)| *parameter == format!("{name}={value}") || parameter == name;
+                let before = spec.run.parameters.len();
+                spec.run.parameters.retain(|it| !asked(it));
+                (spec.run.parameters.len() < before).then_some(())?;
+                fixes.push(Fix::Parameter(parameter.clone()));
+            }
+            Hurdle::ContainerName => {
+                spec.run.parameters.retain(|it| it.0 != "name");
+                fixes.push(Fix::Parameter("name".to_owned()));
+            }
+            Hurdle::Ports(_) | Hurdle::Volume | Hurdle::Closed => return None,
+        }
+    }
+    let ground = Ground::of(state, app, &spec, !short.is_empty(), missing, now);
+    if short.is_empty() {
+        return ground.takes(&spec).then_some(Remedy { fixes, spec });
+    }
+    // First all that is short becomes less by the same part, then each as much as the others leave it.
+    let least = |part: u64| short.iter().fold(spec.clone(), |spec, it| it.set(spec, it.get(wanted) / 4096 * part));
+    let part = most(4096 / LEAST_PART, 4096, |part| ground.takes(&least(part)))?;
+    let mut spec = least(part);
+    for amount in short {
+        let (unit, before) = (amount.unit(), amount.get(wanted));
+        let units =
+            most(amount.get(&spec) / unit, before / unit, |it| ground.takes(&amount.set(spec.clone(), it * unit)))?;
+        (units > 0).then_some(())?;
+        spec = amount.set(spec, units * unit);
+        fixes.push(amount.fix(units * unit, before));
+    }
+    Some(Remedy { fixes, spec })
+}
+
+/// The greatest number between both for which something holds, which holds for all smaller ones if it holds for one.
+fn most(least: u64, greatest: u64, holds: impl Fn(u64) -> bool) -> Option<u64> {
+    holds(least).then_some(())?;
+    let (mut low, mut high) = (least, greatest);
+    while low < high {
+        let middle = low + (high - low).div_ceil(2);
+        if holds(middle) { low = middle } else { high = middle - 1 }
+    }
+    Some(low)
+}
+
+/// Something of which an instance takes an amount.
+#[derive(Clone, Copy)]
+enum Amount {
+    Cpus,
+    Memory,
+    Disk,
+}
+
+impl Amount {
+    const fn of(hurdle: &Hurdle) -> Option<Self> {
+        match hurdle {
+            Hurdle::Cpus(_) => Some(Self::Cpus),
+            Hurdle::Memory(_) => Some(Self::Memory),
+            Hurdle::Disk(_) => Some(Self::Disk),
+            _ => None,
+        }
+    }
+
+    /// What people count it in.
+    const fn unit(self) -> u64 {
+        match self {
+            Self::Cpus => 1,
+            Self::Memory | Self::Disk => 1 << 20,
+        }
+    }
+
+    fn of_resources(self, it: &mut Resources) -> &mut u64 {
+        match self {
+            Self::Cpus => &mut it.cpu_milli,
+            Self::Memory => &mut it.memory_bytes,
+            Self::Disk => &mut it.disk_bytes,
+        }
+    }
+
+    fn get(self, spec: &AppSpec) -> u64 {
+        *self.of_resources(&mut spec.run.resources.clone())
+    }
+
+    /// The same definition with another amount; of a pod, the container that has most gives.
+    fn set(self, mut spec: AppSpec, amount: u64) -> AppSpec {
+        let before = self.get(&spec);
+        *self.of_resources(&mut spec.run.resources) = amount;
+        let containers = spec.run.pod.iter_mut().flat_map(|it| &mut it.containers);
+        if let Some(most) = containers.map(|it| self.of_resources(&mut it.resources)).max_by_key(|it| **it) {
+            *most = (*most + amount).saturating_sub(before);
+        }
+        spec
+    }
+
+    const fn fix(self, now: u64, before: u64) -> Fix {
+        match self {
+            Self::Cpus => Fix::Cpus(now, before),
+            Self::Memory => Fix::Memory(now, before),
+            Self::Disk => Fix::Disk(now, before),
+        }
+    }
+}
+
+/// The nodes as they are when the instances that a change replaces have gone, and how many it is to place there.
+struct Ground<'a> {
+    state: State,
+    app: &'a App,
+    n: u32,
+    run: Version,
+    now: Moment,
+}
+
+impl<'a> Ground<'a> {
+    fn of(state: &State, app: &'a App, spec: &AppSpec, resizes: bool, missing: u32, now: Moment) -> Self {
+        let replaces = resizes || spec.run != app.current.spec.run;
+        if !replaces || app.instances.is_empty() {
+            return Self { state: state.clone(), app, n: missing, run: app.current.run, now };
+        }
+        let mut rehearsal = Rehearsal::of(state, now);
+        rehearsal.clear(&app.id);
+        Self { state: rehearsal.state, app, n: spec.instances, run: Timestamp(u64::MAX), now }
+    }
+
+    /// Whether all have a place there.
+    fn takes(&self, spec: &AppSpec) -> bool {
+        let version = AppVersion {
+            run: self.run,
+            spec: spec.clone(),
+            patterns: Patterns::default(),
+            ..(*self.app.current).clone()
+        };
+        let app = App { current: Arc::new(version), held: None, ..self.app.clone() };
+        let placed = place::place(&self.state, &mut Room::of(&self.state), &app, self.n, self.now);
+        placed.len() >= self.n as usize
+    }
+}

@@ -1,0 +1,629 @@
+//! What one app needs next: how many instances to launch, which to stop.
+//!
+//! Decided from sets, never from counters that are kept: whatever happened before, the same instances lead to the same
+//! decision (`docs/marathon.md`, Upgrade strategy). The order of an update is a consequence of two limits: at least
+//! [`UpgradeStrategy::min_healthy`](crate::UpgradeStrategy::min_healthy) instances serve, at most
+//! [`max_running`](crate::UpgradeStrategy::max_running) exist.
+
+use crate::state::State;
+use crate::state::roster::{Ages, Members};
+use crate::work;
+use model::{
+    App, AppVersion, Closeness, Condition, Goal, Health, Instance, InstanceId, KillSelection, Moment, NodeStatus,
+    Operator, StopReason, Timestamp, Unreachable, WantedHostPort,
+};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::iter::Peekable;
+use std::sync::Arc;
+
+/// What one app needs next.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Decision {
+    /// So many instances of the wanted version are to be launched now.
+    pub launch: u32,
+    /// These are to end.
+    pub stop: Vec<(InstanceId, StopReason)>,
+    /// So many instances of the wanted version are missing, also those that may not be launched yet.
+    pub missing: u32,
+    /// So many on lost nodes were given up.
+    pub n_lost: u32,
+    /// Those of them that end if all are launched that may be, the most dispensable first.
+    pub lost: Vec<InstanceId>,
+    /// These end too, where another node has a place for a successor of each: their node is drained, and no more may
+    /// exist than are wanted.
+    pub moves: Vec<InstanceId>,
+    /// These were told to move and have no successor yet: the last of those that are launched are theirs.
+    pub told: Vec<InstanceId>,
+    /// These are to follow the health checks of the wanted version from now on.
+    pub follow: Vec<InstanceId>,
+    /// Its deployment is done with it.
+    pub settle: bool,
+    /// Its deployment came closer to its end by it.
+    pub closeness: Option<Closeness>,
+    /// Look again at this time, even if nothing happens: a launch delay or a node's grace ends, or an instance has
+    /// lived for long enough.
+    pub wake: Option<Moment>,
+    /// A run of it begins now, for this time of its schedule.
+    pub tick: Option<Timestamp>,
+}
+
+impl Decision {
+    /// Those of the lost ones that are to end when so many of the missing ones are launched: one without a successor
+    /// goes on if its node returns.
+    pub fn replaced(&self, launched: u32) -> &[InstanceId] {
+        let n = (self.n_lost + launched).saturating_sub(self.missing) as usize;
+        &self.lost[..n.min(self.lost.len())]
+    }
+}
+
+/// An app's instances by what is to become of them.
+#[derive(Default)]
+struct Sets<'a> {
+    /// Wanted ones that run what is wanted.
+    new: Vec<Alike<'a>>,
+    /// Wanted ones that are out of date, while a deployment replaces them.
+    old: Vec<Alike<'a>>,
+    /// Wanted ones that run what is wanted, on lost nodes, and were given up.
+    lost: Vec<Alike<'a>>,
+    /// Wanted ones that run what is wanted, and whose places others are to take on other nodes.
+    moving: Vec<Alike<'a>>,
+    /// How many of those still hold a container and are on their way out.
+    n_moving_stopping: u32,
+    /// Those that end whatever else is decided.
+    gone: Vec<(InstanceId, StopReason)>,
+    /// How many are on their way out, and still hold a container.
+    n_stopping: u32,
+    /// How many of those are out of date.
+    n_old_stopping: u32,
+    wake: Option<Moment>,
+}
+
+/// Instances of one kind.
+struct Alike<'a> {
+    members: &'a Members,
+    /// One of them, who answers for all.
+    one: &'a Arc<Instance>,
+    /// Those of the kind that something else is to become of.
+    without: BTreeSet<InstanceId>,
+}
+
+impl<'a> Alike<'a> {
+    fn len(&self) -> usize {
+        self.members.ids().len() - self.without.len()
+    }
+
+    /// All of them, oldest first.
+    fn ids(&self) -> impl DoubleEndedIterator<Item = InstanceId> + use<'a, '_> {
+        let all = self.members.ids().iter().inspect(|_| work::did(1));
+        all.copied().filter(|it| !self.without.contains(it))
+    }
+}
+
+fn n_of(sets: &[Alike<'_>]) -> u32 {
+    sets.iter().map(Alike::len).sum::<usize>() as u32
+}
+
+/// All of these, oldest first.
+fn by_age(sets: &[Alike<'_>]) -> Vec<InstanceId> {
+    let mut all: Vec<InstanceId> = sets.iter().flat_map(Alike::ids).collect();
+    all.sort_unstable();
+    all
+}
+
+/// How those leave whose node is drained, or that were told to move.
+pub(crate) struct Moves {
+    /// So many have to serve without one that goes.
+    pub(crate) floor: u32,
+    /// The successor runs first. That is so unless the app may never have more instances than it wants.
+    pub(crate) first_launches: bool,
+}
+
+impl Moves {
+    /// Those of an app that aims at this and wants so many.
+    pub(crate) fn of(aim: &AppVersion, wanted: u32) -> Self {
+        let (min_healthy, max_running) = aim.limits();
+        let first_launches = max_running > wanted;
+        Self { floor: if first_launches { wanted } else { min_healthy }, first_launches }
+    }
+}
+
+/// What the app needs next, as of `now`.
+pub fn decide(state: &State, app: &App, now: Moment) -> Decision {
+    let sets = sort(state, app, now);
+    let proof = Proof::of(state, app, now);
+    let mut decision = Decision { stop: sets.gone.clone(), wake: sets.wake, ..Decision::default() };
+    if app.removing && app.is_paused() {
+        // It is neither ended nor kept alive.
+    } else if app.removing {
+        let left = [&sets.new, &sets.old, &sets.moving, &sets.lost].into_iter().flat_map(|it| by_age(it));
+        decision.stop.extend(left.map(|it| (it, StopReason::Removed)));
+    } else {
+        tally(state, app, &proof, &sets, &mut decision);
+        hold_back(app, now, &mut decision);
+        look_at_schedule(state, app, now, &mut decision);
+    }
+    if let Some(change) = state.change_of(app)
+        && app.held.is_none()
+    {
+        decision.settle = is_settled_with(state, app, &proof, &sets);
+        let closeness = closeness(state, app, &proof, &sets);
+        decision.closeness = (!decision.settle && closeness.beats(change.closeness)).then_some(closeness);
+        let next = if decision.settle { None } else { proof.next(state, app, &sets.new) };
+        decision.wake = decision.wake.into_iter().chain(next).min();
+    }
+    decision
+}
+
+fn closeness(state: &State, app: &App, proof: &Proof, sets: &Sets<'_>) -> Closeness {
+    let wanted = if app.removing { 0 } else { app.n_wanted() };
+    let judged = sets.new.iter().filter(|it| app.is_judged_as_wanted(it.one));
+    let serving = judged.map(|it| proof.n_counting(state, app, it.members, it.one)).sum::<usize>() as u32;
+    let left = n_of(&sets.old) + sets.n_stopping + n_of(&sets.new).saturating_sub(wanted);
+    Closeness { serving: serving.min(wanted), left }
+}
+
+/// When an instance has taken too long to start; absent if it runs, or nobody can say.
+pub fn stuck_at(state: &State, instance: &Instance) -> Option<Moment> {
+    let limit = state.settings().launch_timeout_ms;
+    let staging = instance.condition == Condition::Staging && instance.goal == Goal::Run;
+    (staging && limit > 0 && !state.is_unreachable(instance)).then(|| instance.news_at.plus_ms(limit))
+}
+
+/// Whether a deployment is done with the app: as many as wanted have lived as they are, and nothing else is left.
+pub fn is_settled(state: &State, app: &App) -> bool {
+    let now = state.moment();
+    is_settled_with(state, app, &Proof::of(state, app, now), &sort(state, app, now))
+}
+
+/// Returns when `min_live` ends for the app's new instances, if there are enough of them and all are healthy and ready.
+pub(crate) fn min_live_ends(state: &State, app: &App) -> Option<Moment> {
+    let now = state.moment();
+    let (proof, sets) = (Proof::of(state, app, now), sort(state, app, now));
+    let is_failing = app.is_blocked() || app.standing.failing(now).is_some();
+    if proof.live_ms == 0 || is_failing || app.n_wanted() == 0 || n_of(&sets.new) < app.n_wanted() {
+        return None;
+    }
+    let mut ends = now;
+    for alike in &sets.new {
+        let is_known_good = app.is_judged_as_wanted(alike.one) && !state.is_unreachable(alike.one);
+        let ages = proof.ages(state, app, alike.members, alike.one).filter(|_| is_known_good)?;
+        ends = ages.after(proof.lived_since()).map(|(since, _)| proof.lives_at(*since)).fold(ends, Moment::max);
+    }
+    Some(ends)
+}
+
+/// Returns a fixed host port that the new version needs and one of the app's own old instances holds.
+pub fn own_port_conflict(state: &State, app: &App) -> Option<u16> {
+    let aim = app.aim().filter(|_| app.is_turning())?;
+    let old = || state.kinds(&app.id).map(|it| it.2).filter(|it| it.is_wanted() && !app.is_current(it));
+    aim.spec.run.host_ports().find_map(|(port, _)| match port {
+        WantedHostPort::Fixed(port) => old().any(|it| it.ports.contains(&port)).then_some(port),
+        WantedHostPort::Any | WantedHostPort::None => None,
+    })
+}
+
+fn is_settled_with(state: &State, app: &App, proof: &Proof, sets: &Sets<'_>) -> bool {
+    if sets.n_stopping > 0 || !sets.old.is_empty() {
+        return false;
+    }
+    if app.removing {
+        return sets.new.is_empty();
+    }
+    let wanted = app.n_wanted();
+    if app.is_job() {
+        let runs = app.run().is_some() && state.change_of(app).is_none_or(|it| it.runs);
+        return !runs && n_of(&sets.new) <= wanted;
+    }
+    let done = |it: &Alike<'_>| app.is_judged_as_wanted(it.one) && proof.have_lived(state, app, it);
+    // Where an instance is has nothing to do with what was deployed.
+    n_of(&sets.new) + n_of(&sets.moving) == wanted && sets.new.iter().chain(&sets.moving).all(done)
+}
+
+fn sort<'a>(state: &'a State, app: &App, now: Moment) -> Sets<'a> {
+    let mut sets = Sets::default();
+    let limit_ms = state.settings().launch_timeout_ms;
+    for (_, members, one) in state.kinds(&app.id) {
+        let (n, is_lost, is_old) = (members.ids().len() as u32, state.is_unreachable(one), !app.is_current(one));
+        let given_up_at = given_up_at(state, app, one).filter(|_| one.is_wanted());
+        let (mut stuck, mut stuck_at, mut overdue) = (BTreeSet::new(), None, false);
+        if self::stuck_at(state, one).is_some() {
+            let mut by_news = members.by_news().iter().map(|(news_at, id)| (news_at.plus_ms(limit_ms), *id)).peekable();
+            while let Some((_, id)) = by_news.next_if(|(at, _)| *at <= now) {
+                stuck.insert(id);
+            }
+            stuck_at = by_news.next().map(|(at, _)| at);
+        }
+        if let Some(at) = app.overdue_at(one) {
+            if at <= now {
+                overdue = true;
+            } else {
+                stuck_at = Some(at);
+            }
+        }
+        let mut end = |ids: &mut dyn Iterator<Item = InstanceId>, why| sets.gone.extend(ids.map(|it| (it, why)));
+        let all = &mut members.ids().iter().copied().inspect(|_| work::did(1));
+        if one.goal != Goal::Run {
+            let n_stopping = if one.has_ended() || is_lost { 0 } else { n };
+            sets.n_stopping += n_stopping;
+            sets.n_old_stopping += if is_old { n_stopping } else { 0 };
+            sets.n_moving_stopping += if state.is_to_move(one) { n_stopping } else { 0 };
+        } else if one.has_ended() {
+            end(all, StopReason::Ended);
+        } else if given_up_at.is_some_and(|it| it <= now) {
+            if app.is_job() || (app.is_turning() && is_old) {
+                end(all, StopReason::Lost);
+            } else {
+                sets.lost.push(Alike { members, one, without: BTreeSet::new() });
+            }
+        } else if (overdue || one.health == Health::Failed) && !is_lost {
+            end(all, if overdue { StopReason::Overdue } else { StopReason::Unhealthy });
+            sets.n_stopping += n;
+            sets.n_old_stopping += if is_old { n } else { 0 };
+        } else {
+            let n_stuck = stuck.len() as u32;
+            end(&mut stuck.iter().copied(), StopReason::Stuck);
+            sets.n_stopping += n_stuck;
+            sets.n_old_stopping += if is_old { n_stuck } else { 0 };
+            let rest = Alike { members, one, without: stuck };
+            if n_stuck == n {
+            } else if app.is_turning() && is_old {
+                sets.old.push(rest);
+            } else if state.is_to_move(one) {
+                sets.moving.push(rest);
+            } else {
+                sets.new.push(rest);
+            }
+        }
+        let timers = [sets.wake, stuck_at, given_up_at.filter(|it| *it > now)];
+        sets.wake = timers.into_iter().flatten().min();
+    }
+    if app.is_turning() {
+        // One thing after the other.
+        sets.new.append(&mut sets.moving);
+    }
+    sets.gone.sort_unstable_by_key(|it| it.0);
+    sets
+}
+
+/// When an instance is given up because its node is lost; absent if that is not lost, or the app waits for ever.
+fn given_up_at(state: &State, app: &App, instance: &Instance) -> Option<Moment> {
+    if !state.is_unreachable(instance) {
+        return None;
+    }
+    let NodeStatus::Lost { moment, .. } = state.nodes.get(&instance.node)?.status else { return None };
+    match app.aim().unwrap_or(&app.current).spec.policy.unreachable {
+        Unreachable::Disabled => None,
+        Unreachable::After { inactive_ms, .. } => Some(moment.plus_ms(inactive_ms)),
+    }
+}
+
+/// Whether an instance's node was lost for so long that another one is to take its place.
+pub fn is_given_up(state: &State, app: &App, instance: &Instance, now: Moment) -> bool {
+    given_up_at(state, app, instance).is_some_and(|it| it <= now)
+}
+
+/// How many instances an app misses.
+pub fn missing(state: &State, app: &App, now: Moment) -> u32 {
+    let here = |it: &Instance| {
+        it.is_wanted() && (!app.is_turning() || app.is_current(it)) && !is_given_up(state, app, it, now)
+    };
+    let there = state.kinds(&app.id).filter(|it| here(it.2)).map(|it| it.1.ids().len()).sum::<usize>() as u32;
+    app.n_wanted().saturating_sub(there)
+}
+
+fn tally(state: &State, app: &App, proof: &Proof, sets: &Sets<'_>, decision: &mut Decision) {
+    let Some(aim) = app.aim() else { return };
+    let wanted = app.n_wanted();
+    let (n_new, n_old, n_lost) = (n_of(&sets.new), n_of(&sets.old), n_of(&sets.lost));
+    let missing = wanted.saturating_sub(n_new);
+    decision.missing = missing;
+    if app.is_turning() {
+        // Their successors say anew where they are best.
+        decision.told = told(&sets.new).collect();
+    }
+    let replacing = app.is_turning() && (n_old > 0 || sets.n_old_stopping > 0);
+    if replacing {
+        let (min_healthy, max_running) = aim.limits();
+        let existing = n_new + n_old + sets.n_stopping;
+        decision.launch = missing.min(max_running.saturating_sub(existing));
+        let existing_sets = sets.new.iter().chain(&sets.old);
+        let serving: usize = existing_sets.map(|it| proof.n_counting(state, app, it.members, it.one)).sum();
+        let spare = (serving as u32).saturating_sub(min_healthy) as usize;
+        // One that does not serve is no loss.
+        let (idle, serving) = by_dispensability(state, app, proof, &sets.old);
+        decision.stop.extend(idle.chain(serving.take(spare)).map(|it| (it, StopReason::Replaced)));
+    } else if sets.moving.is_empty() && sets.n_moving_stopping == 0 {
+        decision.launch = missing;
+    } else {
+        make_way(state, app, proof, sets, decision);
+    }
+    if app.is_job() && sets.n_stopping > 0 {
+        // Never two at once.
+        decision.launch = 0;
+    }
+    decision.n_lost = n_lost;
+    let (idle, serving) = by_dispensability(state, app, proof, &sets.lost);
+    let n_replaced = (n_lost + decision.launch).saturating_sub(missing) as usize;
+    decision.lost = idle.chain(serving).take(n_replaced).collect();
+    let surplus = n_new.saturating_sub(wanted) as usize;
+    decision.follow = proof.followers(state, app, &sets.new);
+    if surplus > 0 {
+        let (idle, serving) = by_dispensability(state, app, proof, &sets.new);
+        decision.stop.extend(idle.chain(serving).take(surplus).map(|it| (it, StopReason::Surplus)));
+    }
+}
+
+/// Those among these that were told to move.
+fn told(sets: &[Alike<'_>]) -> impl Iterator<Item = InstanceId> {
+    sets.iter().filter(|it| it.one.moves).flat_map(Alike::ids)
+}
+
+/// Has those go whose node is drained, or that were told to, one after the other if need be: each when its successor serves
+/// elsewhere.
+fn make_way(state: &State, app: &App, proof: &Proof, sets: &Sets<'_>, decision: &mut Decision) {
+    let Some(aim) = app.aim() else { return };
+    let (wanted, there, n_moving) = (app.n_wanted(), n_of(&sets.new), n_of(&sets.moving));
+    let Moves { floor, first_launches } = Moves::of(aim, wanted);
+    let room = aim.limits().1.saturating_sub(there + n_moving + sets.n_stopping);
+    let needed = if first_launches { wanted.saturating_sub(there + n_moving) } else { 0 };
+    decision.launch = decision.missing.min(room).max(needed);
+    decision.told = told(&sets.moving).take(decision.missing as usize).collect();
+    let all = sets.new.iter().chain(&sets.moving);
+    let serving: usize = all.map(|it| proof.n_counting(state, app, it.members, it.one)).sum();
+    let spare = (serving as u32).saturating_sub(floor) as usize;
+    let (idle, serving) = by_dispensability(state, app, proof, &sets.moving);
+    let dispensable = idle.chain(serving.take(spare));
+    if first_launches {
+        let n_succeeded = (there + n_moving).saturating_sub(wanted) as usize;
+        decision.stop.extend(dispensable.take(n_succeeded).map(|it| (it, StopReason::Drained)));
+    } else {
+        decision.moves = dispensable.collect();
+    }
+}
+
+/// Has a run begin for which it is time.
+fn look_at_schedule(state: &State, app: &App, now: Moment, decision: &mut Decision) {
+    let clock = state.clock(now);
+    match app.next_run(clock) {
+        Some(next) if next <= clock => decision.tick = Some(next),
+        Some(next) => {
+            let at = now.plus_ms(next.since_ms(clock));
+            decision.wake = Some(decision.wake.map_or(at, |it| it.min(at)));
+        }
+        None => {}
+    }
+}
+
+/// Launches wait while the app's delay runs.
+fn hold_back(app: &App, now: Moment, decision: &mut Decision) {
+    let until = app.backoff.until;
+    if decision.launch > 0 && now < until {
+        decision.launch = 0;
+        decision.wake = Some(decision.wake.map_or(until, |it| it.min(until)));
+    }
+}
+
+/// Which instances count as serving, as of a moment.
+///
+/// An old instance counts while it serves. A new one takes an old one's place, so more is asked of it: that it has
+/// lived for a while, healthy and ready all the time; what is wrong with a version mostly shows in its first seconds.
+/// One wait is enough for all: once an instance of what is aimed at has lived for so long, and none of them has failed
+/// meanwhile, the others count as soon as they are good (`docs/decisions/0034-new-instances-live-first.md`).
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Proof {
+    now: Moment,
+    live_ms: u64,
+    /// When the last instance of what is aimed at failed.
+    failed_at: Moment,
+    /// One has lived since.
+    proven: bool,
+    /// One has lived under the health checks that the others are yet to be told.
+    passed: bool,
+    /// Some were told, and have not lived under them yet.
+    pub(crate) on_trial: bool,
+}
+
+impl Proof {
+    pub(crate) fn of(state: &State, app: &App, now: Moment) -> Self {
+        let policy = app.aim().map(|it| &it.spec.policy);
+        let mut proof = Self {
+            // What was seen already was not seen in the future.
+            now: now.max(state.moment()),
+            live_ms: policy.map_or(0, |it| state.min_live_ms(it)),
+            failed_at: app.backoff.failed_at,
+            proven: false,
+            passed: false,
+            on_trial: false,
+        };
+        if !app.is_turning() {
+            return proof;
+        }
+        let here = |it: &Arc<Instance>| it.is_wanted() && app.is_current(it) && !state.is_unreachable(it);
+        for (_, members, one) in state.kinds(&app.id).filter(|it| here(it.2)) {
+            let ages = proof.ages(state, app, members, one);
+            let first = ages.as_ref().and_then(Ages::first);
+            proof.proven |= first.is_some_and(|since| proof.proves_at(since) <= proof.now);
+            if !app.is_behind(one) {
+                let judged = ages.filter(|_| app.is_judged(one));
+                proof.passed |=
+                    judged.as_ref().and_then(Ages::first).is_some_and(|since| proof.lives_at(since) <= proof.now);
+                proof.on_trial |= judged.is_none_or(|it| !it.all_since(proof.lived_since()));
+            }
+        }
+        proof
+    }
+
+    /// Whether an instance counts.
+    pub(crate) fn counts(&self, state: &State, app: &App, instance: &Instance) -> bool {
+        if !app.is_turning() || !app.is_current(instance) {
+            return app.is_served_by(instance) && !state.is_unreachable(instance);
+        }
+        let is_good = good_since(state, app, instance).is_some_and(|it| self.proven || self.lives_at(it) <= self.now);
+        is_good && !state.is_unreachable(instance)
+    }
+
+    /// How many instances of a kind count.
+    pub(crate) fn n_counting(&self, state: &State, app: &App, members: &Members, one: &Instance) -> usize {
+        let has_to_live = app.is_turning() && app.is_current(one) && !self.proven;
+        if !has_to_live {
+            return if self.counts(state, app, one) { members.ids().len() } else { 0 };
+        }
+        let ages = self.ages(state, app, members, one).filter(|_| !state.is_unreachable(one));
+        ages.map_or(0, |it| it.n_since(self.lived_since()))
+    }
+
+    /// Whether all of these have been good for as long as a new one has to.
+    fn have_lived(&self, state: &State, app: &App, alike: &Alike<'_>) -> bool {
+        let ages = self.ages(state, app, alike.members, alike.one);
+        ages.is_some_and(|it| it.all_since(self.lived_since())) && !state.is_unreachable(alike.one)
+    }
+
+    /// Since when all instances of a kind are good; absent: they are not.
+    fn ages<'a>(&self, state: &State, app: &App, members: &'a Members, one: &Instance) -> Option<Ages<'a>> {
+        good_since(state, app, one).map(|_| members.ages(&state.instances, app, one, self.lived_since()))
+    }
+
+    /// Who has been good since then has lived for as long as a new one has to; absent: nobody can have.
+    fn lived_since(&self) -> Option<Moment> {
+        self.now.0.checked_sub(self.live_ms).map(Moment)
+    }
+
+    /// Whether an instance that is behind may be told now by which health checks it is judged: one is, then those that
+    /// are left when that one has lived under them. Who does not serve has nothing to lose.
+    pub(crate) fn may_follow(&self, app: &App, instance: &Instance) -> bool {
+        self.passed || !self.on_trial || !app.is_served_by(instance)
+    }
+
+    fn followers(&self, state: &State, app: &App, instances: &[Alike<'_>]) -> Vec<InstanceId> {
+        let behind = |it: &&Alike<'_>| app.is_turning() && app.is_behind(it.one) && !state.is_unreachable(it.one);
+        let behind: Vec<&Alike<'_>> = instances.iter().filter(behind).collect();
+        // The first of all may, where none is on trial; then it is.
+        let first = behind.iter().filter_map(|it| it.ids().next()).min().filter(|_| !self.on_trial);
+        let on_trial = Self { on_trial: true, ..*self };
+        let may = behind.iter().filter(|it| on_trial.may_follow(app, it.one)).flat_map(|it| it.ids());
+        let followers: BTreeSet<InstanceId> = may.chain(first).collect();
+        followers.into_iter().collect()
+    }
+
+    /// When the next of these will have lived, or will prove what is aimed at.
+    fn next(&self, state: &State, app: &App, instances: &[Alike<'_>]) -> Option<Moment> {
+        let reachable = instances.iter().filter(|it| !state.is_unreachable(it.one));
+        let moments = reachable.filter_map(|it| self.ages(state, app, it.members, it.one)).flat_map(|it| {
+            let lives = it.after(self.lived_since()).next().map(|(since, _)| self.lives_at(*since));
+            [lives, it.first().map(|since| self.proves_at(since))]
+        });
+        moments.flatten().filter(|it| *it > self.now).min()
+    }
+
+    const fn lives_at(&self, since: Moment) -> Moment {
+        since.plus_ms(self.live_ms)
+    }
+
+    /// When an instance that has been good since then proves what it runs.
+    fn proves_at(&self, since: Moment) -> Moment {
+        since.max(self.failed_at).plus_ms(self.live_ms)
+    }
+}
+
+/// Since when a new instance is all that it shall be, also to be found.
+fn good_since(state: &State, app: &App, instance: &Instance) -> Option<Moment> {
+    app.good_since(instance).filter(|_| state.hidden_by(app, instance).is_none())
+}
+
+/// The instances in the order in which they can be spared: first those that do not count, among them those of lost
+/// nodes; then the others, first those whose group by the app's GROUP_BY constraints is the fullest, then by the app's
+/// choice. Both are as lazy as can be: mostly the first few are asked for.
+fn by_dispensability<'a>(
+    state: &'a State,
+    app: &'a App,
+    proof: &Proof,
+    sets: &'a [Alike<'a>],
+) -> (impl Iterator<Item = InstanceId> + 'a, Box<dyn Iterator<Item = InstanceId> + 'a>) {
+    let policy = &app.aim().unwrap_or(&app.current).spec.policy;
+    // What makes one more dispensable than another; less is more.
+    let mut ranked: BTreeMap<[bool; 4], Vec<Box<dyn DoubleEndedIterator<Item = InstanceId> + 'a>>> = BTreeMap::new();
+    for alike in sets {
+        let one = alike.one;
+        let rank = |counts| [counts, !state.is_unreachable(one), app.is_served_by(one), one.is_running()];
+        let n_counting = proof.n_counting(state, app, alike.members, one);
+        if n_counting == 0 || n_counting == alike.len() {
+            ranked.entry(rank(n_counting > 0)).or_default().push(Box::new(alike.ids()));
+        } else {
+            let ages = proof.ages(state, app, alike.members, one);
+            let young = |it: &Ages<'_>| it.after(proof.lived_since()).map(|(_, id)| *id).collect();
+            let young: BTreeSet<InstanceId> = ages.as_ref().map(young).unwrap_or_default();
+            let rest = young.clone();
+            ranked.entry(rank(false)).or_default().push(Box::new(young.into_iter()));
+            ranked.entry(rank(true)).or_default().push(Box::new(alike.ids().filter(move |it| !rest.contains(it))));
+        }
+    }
+    let youngest_first = policy.kill_selection == KillSelection::YoungestFirst;
+    let (serving, idle): (Vec<_>, Vec<_>) = ranked.into_iter().partition(|(rank, _)| rank[0]);
+    let has_volumes = !app.reservations.is_empty();
+    let in_order = move |(_, all): (_, Vec<_>)| -> Box<dyn Iterator<Item = InstanceId> + 'a> {
+        let all = merged(all, youngest_first);
+        if has_volumes { Box::new(by_volume_age(state, all, youngest_first).into_iter()) } else { Box::new(all) }
+    };
+    let idle = idle.into_iter().flat_map(in_order);
+    let serving = serving.into_iter().flat_map(in_order);
+    let spread: Vec<&str> =
+        policy.constraints.iter().filter(|it| it.operator == Operator::GroupBy).map(|it| it.field.as_str()).collect();
+    if spread.is_empty() {
+        return (idle, Box::new(serving));
+    }
+    (idle, Box::new(std::iter::once_with(move || evenly(state, serving, &spread)).flatten()))
+}
+
+/// Sorts instances by the age of their volumes, so that restarts do not change which data a scale-down keeps in use.
+fn by_volume_age(state: &State, instances: impl Iterator<Item = InstanceId>, youngest_first: bool) -> Vec<InstanceId> {
+    let mut instances: Vec<InstanceId> = instances.collect();
+    instances.sort_by_cached_key(|id| state.instance(*id).and_then(|it| it.reservation).unwrap_or(*id));
+    if youngest_first {
+        instances.reverse();
+    }
+    instances
+}
+
+/// Merges what is in order.
+fn merged<'a>(
+    all: Vec<Box<dyn DoubleEndedIterator<Item = InstanceId> + 'a>>,
+    backwards: bool,
+) -> impl Iterator<Item = InstanceId> + 'a {
+    type Ordered<'a> = Peekable<Box<dyn Iterator<Item = InstanceId> + 'a>>;
+    let ordered = |it: Box<dyn DoubleEndedIterator<Item = InstanceId> + 'a>| -> Ordered<'a> {
+        if backwards {
+            (Box::new(it.rev()) as Box<dyn Iterator<Item = InstanceId> + 'a>).peekable()
+        } else {
+            (it as Box<dyn Iterator<Item = InstanceId> + 'a>).peekable()
+        }
+    };
+    let mut all: Vec<Ordered<'a>> = all.into_iter().map(ordered).collect();
+    std::iter::from_fn(move || {
+        let heads = all.iter_mut().enumerate().filter_map(|(n, it)| Some((*it.peek()?, n)));
+        let (_, n) = if backwards { heads.max() } else { heads.min() }?;
+        all[n].next()
+    })
+}
+
+/// Instances of one group, each with its place in the order.
+type Queue = VecDeque<(usize, InstanceId)>;
+
+/// Takes from the fullest group each time, so that what is left stays even; within a group the order stays.
+fn evenly(state: &State, ordered: impl Iterator<Item = InstanceId>, fields: &[&str]) -> Vec<InstanceId> {
+    let group = |it: InstanceId| -> Vec<Option<String>> {
+        let node = state.instance(it).and_then(|it| state.node(&it.node));
+        fields.iter().map(|field| node.and_then(|it| it.field(field)).map(str::to_owned)).collect()
+    };
+    let mut queues: BTreeMap<Vec<Option<String>>, Queue> = BTreeMap::new();
+    for (n, instance) in ordered.enumerate() {
+        queues.entry(group(instance)).or_default().push_back((n, instance));
+    }
+    let mut even = Vec::new();
+    loop {
+        // The fullest; among equals the one whose first would be next anyway.
+        let fullest = queues.values_mut().filter(|it| !it.is_empty()).max_by_key(|it| (it.len(), Reverse(it[0].0)));
+        let Some((_, next)) = fullest.and_then(VecDeque::pop_front) else { return even };
+        even.push(next);
+    }
+}

@@ -1,0 +1,380 @@
+//! What the owner of a token may do, and what there is for him.
+//!
+//! Every change is judged here once more, when it is applied, by the tokens of that moment: whatever an API overlooks, and
+//! whatever was on its way when a token was revoked, changes nothing. What may not be seen is not there: who may see a part
+//! of the cluster is given a state that has no more than that part.
+
+use crate::command::{Command, Principal, Refusal, Rejected};
+use crate::event::Event;
+use crate::state::external::External;
+use crate::state::level::PROJECT_PREVIEWS;
+use crate::state::services::Services;
+use crate::state::{Lookups, State};
+use imbl::OrdMap;
+use model::{
+    App, AppId, Deployment, DeploymentId, GroupUpdate, InstanceId, PathId, Role, SNAPSHOT_COMMAND, Sum, Token,
+    VolumeChange,
+};
+use std::sync::Arc;
+
+impl State {
+    /// Every token, by name.
+    pub fn tokens(&self) -> impl Iterator<Item = &Arc<Token>> {
+        self.tokens.values()
+    }
+
+    /// Whether users are told apart: from the first token on.
+    pub fn has_users(&self) -> bool {
+        !self.tokens.is_empty()
+    }
+
+    /// The token of this sum, if it is still good.
+    pub fn token(&self, sum: Sum) -> Option<&Arc<Token>> {
+        self.tokens.get(&sum)
+    }
+
+    /// What there is for somebody who may see this part of the cluster.
+    ///
+    /// Nodes are there for everybody, with what is free on them, but not what else runs there. Of a deployment that changes
+    /// more there is what it does in this part. What it costs grows with the part, not with the cluster.
+    #[must_use]
+    pub fn within(&self, scope: &PathId) -> Self {
+        if scope.is_root() {
+            return self.clone();
+        }
+        let own = self.apps.get(&scope.as_app()).into_iter();
+        let apps: OrdMap<AppId, Arc<App>> =
+            own.chain(self.apps_in(scope)).map(|it| (it.id.clone(), Arc::clone(it))).collect();
+        let instances = apps.values().flat_map(|app| self.instances_of(app)).map(|it| (it.id, Arc::clone(it)));
+        let is_in = |it: &AppId| scope.covers(it.as_str());
+        let seen = |it: &Arc<Deployment>| Some((it.id, part_of(it, scope)?));
+        let deployments: OrdMap<DeploymentId, Arc<Deployment>> = self.deployments.values().filter_map(seen).collect();
+        let answered = self.answered.iter().filter(|(_, it)| deployments.contains_key(&it.deployment));
+        let answered = answered.map(|(index, it)| (*index, *it)).collect();
+        let groups = self.groups.iter().filter(|(path, _)| scope.covers(path.as_str()));
+        // What is locked around it holds what is in it.
+        let holds = |it: &PathId| scope.covers(it.as_str()) || it.covers(scope.as_str());
+        let mut seen = Self {
+            instances: instances.collect(),
+            active: self.active.iter().filter(|it| deployments.contains_key(*it)).copied().collect(),
+            deployments,
+            groups: groups.map(|(path, it)| (path.clone(), Arc::clone(it))).collect(),
+            graves: those_in(scope, &self.graves),
+            reservations: self
+                .reservations
+                .iter()
+                .filter(|(_, it)| is_in(&it.app))
+                .map(|(id, it)| (*id, Arc::clone(it)))
+                .collect(),
+            locks: self.locks.iter().filter(|(_, it)| holds(&it.path)).map(|(id, it)| (*id, Arc::clone(it))).collect(),
+            tokens: self
+                .tokens
+                .iter()
+                .filter(|(_, it)| scope.covers(it.scope.as_str()))
+                .map(|(sum, it)| (*sum, Arc::clone(it)))
+                .collect(),
+            secrets: self
+                .secrets
+                .iter()
+                .filter(|(path, _)| is_seen(path, scope))
+                .map(|(path, it)| (path.clone(), Arc::clone(it)))
+                .collect(),
+            environments: self
+                .environments
+                .iter()
+                .filter(|(path, _)| holds(path))
+                .map(|(path, it)| (path.clone(), Arc::clone(it)))
+                .collect(),
+            run_policies: self
+                .run_policies
+                .iter()
+                .filter(|(path, _)| holds(path))
+                .map(|(path, it)| (path.clone(), Arc::clone(it)))
+                .collect(),
+            answered,
+            apps,
+            ..self.clone()
+        };
+        seen.external = External::of(seen.apps.values().map(AsRef::as_ref));
+        seen.services = Services::of(seen.apps.values().map(AsRef::as_ref));
+        seen.lookups = Lookups::of(&seen);
+        seen
+    }
+
+    /// Refuses what the token of who asks does not allow. As long as there is no token, everybody may do everything.
+    pub(crate) fn check_access(&self, principal: &Principal, command: &Command) -> Result<(), Rejected> {
+        let Principal::User { token, .. } = principal else { return Ok(()) };
+        if !self.has_users() {
+            return Ok(());
+        }
+        let token = token.and_then(|it| self.token(it)).filter(|it| it.holds(self.time));
+        let token = token.ok_or(Rejected::NoToken)?;
+        let forbidden = |needs: Role, path: Option<PathId>| {
+            let (name, role, scope) = (token.name.clone(), token.role, token.scope.clone());
+            Err(Rejected::Forbidden(Box::new(Refusal { name, role, scope, needs, path })))
+        };
+        // Taking a snapshot is logged like a command in the container. The API admits only operators to real commands.
+        let is_snapshot = matches!(command, Command::Enter { command, .. } if command.starts_with(SNAPSHOT_COMMAND));
+        let role = if is_snapshot && self.level() >= PROJECT_PREVIEWS { Role::Deployer } else { command.needs() };
+        if token.role < role {
+            return forbidden(role, None);
+        }
+        if token.scope.is_root() {
+            return Ok(());
+        }
+        let outside = self.touched_by(command).into_iter().find(|it| !token.scope.covers(it.as_str()));
+        outside.map_or(Ok(()), |path| forbidden(role, Some(path)))
+    }
+
+    /// What a user's command changes, as paths; the root for what is the whole cluster's.
+    fn touched_by(&self, command: &Command) -> Vec<PathId> {
+        let app = |it: &AppId| vec![PathId::from(it)];
+        let deployment = |id: &DeploymentId| {
+            let changes = self.deployment(*id).map(|it| it.changes.keys().map(PathId::from).collect());
+            changes.unwrap_or_default()
+        };
+        match command {
+            Command::PutApps { apps, .. } => apps.iter().map(|(it, _)| PathId::from(&it.id)).collect(),
+            Command::Deploy { order } => order.apps.iter().map(|(it, _)| PathId::from(&it.id)).collect(),
+            // Who copies apps, or has others found in their places, sees them.
+            Command::PutEnvironment { path, terms, order } => {
+                let apps = order.apps.iter().map(|(it, _)| PathId::from(&it.id));
+                std::iter::once(path.clone()).chain(terms.base.clone()).chain(apps).collect()
+            }
+            Command::ScaleApps { apps, .. } => apps.iter().map(|it| PathId::from(&it.app)).collect(),
+            Command::RestoreApps { apps, .. } => apps.iter().map(|(it, _)| PathId::from(it)).collect(),
+            Command::RestartApp { app: id, .. }
+            | Command::RemoveApp { app: id, .. }
+            | Command::RestoreApp { app: id, .. }
+            | Command::ResetBackoff { app: id }
+            | Command::Pin { app: id, .. } => app(id),
+            Command::PutGroup { update, .. } => paths_of(update),
+            Command::ScaleGroup { group, .. }
+            | Command::RestoreGroup { group, .. }
+            | Command::RemoveGroup { group, .. } => vec![group.clone()],
+            Command::RollBack { deployment: id }
+            | Command::Cancel { deployment: id }
+            | Command::Pause { deployment: id }
+            | Command::Continue { deployment: id } => deployment(id),
+            Command::Kill { instances, .. } => {
+                let known = instances.iter().filter_map(|it| self.instances.get(it));
+                known.map(|it| PathId::from(&it.app)).collect()
+            }
+            Command::ChangeVolumes { change } => {
+                let owner = |it: &InstanceId| self.reservation(*it).map(|it| PathId::from(&it.app));
+                match change {
+                    VolumeChange::Remove { volume } => owner(volume).into_iter().collect(),
+                    VolumeChange::Restore { volumes, app: id, .. } => {
+                        volumes.iter().filter_map(owner).chain(app(id)).collect()
+                    }
+                    VolumeChange::Import { app: id, .. } | VolumeChange::CancelImport { app: id } => app(id),
+                }
+            }
+            Command::Enter { instance, .. } => {
+                self.instances.get(instance).map(|it| PathId::from(&it.app)).into_iter().collect()
+            }
+            Command::AddRelease { project: path, .. } | Command::AddPerfReport { app: path, .. } => vec![path.clone()],
+            Command::Lock { path, .. } | Command::EndEnvironment { path } | Command::RemoveSecret { path } => {
+                vec![path.clone()]
+            }
+            Command::Unlock { lock, .. } => self.lock(*lock).map(|it| it.path.clone()).into_iter().collect(),
+            Command::AddToken { terms } => {
+                let replaced = self.tokens().filter(|it| it.name == terms.name).map(|it| it.scope.clone());
+                std::iter::once(terms.scope.clone()).chain(replaced).collect()
+            }
+            Command::RevokeToken { name } => {
+                self.tokens().filter(|it| it.name == *name).map(|it| it.scope.clone()).collect()
+            }
+            // His own, wherever they are good.
+            Command::LogOut { .. } => Vec::new(),
+            Command::SetSecret { path, restart, .. } => {
+                let restarted =
+                    self.restarted_for(path).into_iter().filter(|_| *restart).map(|it| PathId::from(&it.id));
+                std::iter::once(path.clone()).chain(restarted).collect()
+            }
+            // Nobody loosens what binds himself.
+            Command::SetRunPolicy { path, .. } => vec![path.parent()],
+            // The whole cluster's, and what no user asks for.
+            Command::Cordon { .. }
+            | Command::Move { .. }
+            | Command::RemoveNode { .. }
+            | Command::RemoveMember { .. }
+            | Command::RemoveOrphans { .. }
+            | Command::AdoptOrphans { .. }
+            | Command::Found { .. }
+            | Command::Configure { .. }
+            | Command::Announce { .. }
+            | Command::Compare {}
+            | Command::Compared { .. }
+            | Command::InviteMember { .. }
+            | Command::AddMembers { .. }
+            | Command::Revoke { .. }
+            | Command::Raise { .. }
+            | Command::Register { .. }
+            | Command::Lose { .. }
+            | Command::Hold { .. }
+            | Command::Degrade { .. }
+            | Command::FindStrangers { .. }
+            | Command::Report { .. }
+            | Command::Execute { .. } => vec![PathId::root()],
+        }
+    }
+}
+
+fn those_in<V: Clone>(scope: &PathId, all: &OrdMap<AppId, V>) -> OrdMap<AppId, V> {
+    all.iter().filter(|(app, _)| scope.covers(app.as_str())).map(|(app, it)| (app.clone(), it.clone())).collect()
+}
+
+/// Whether a secret is there for who may see a part of the cluster: it is in it, or apps in it may have it.
+fn is_seen(secret: &PathId, scope: &PathId) -> bool {
+    scope.covers(secret.as_str()) || secret.parent().covers(scope.as_str())
+}
+
+/// What a deployment does in a part of the cluster; nothing where it does nothing there.
+fn part_of(deployment: &Arc<Deployment>, scope: &PathId) -> Option<Arc<Deployment>> {
+    let n = deployment.changes.keys().filter(|it| scope.covers(it.as_str())).count();
+    if n == deployment.changes.len() {
+        return Some(Arc::clone(deployment));
+    }
+    let mut part = (n > 0).then(|| Deployment::clone(deployment))?;
+    part.changes = those_in(scope, &part.changes);
+    part.failures = those_in(scope, &part.failures);
+    Some(Arc::new(part))
+}
+
+impl Event {
+    /// What somebody is told of it who may see this part of the cluster; nothing where it is not about that. Of nodes
+    /// everybody is told.
+    #[must_use]
+    pub fn within(&self, scope: &PathId) -> Option<Self> {
+        let of_app = |it: &AppId| scope.covers(it.as_str()).then(|| self.clone());
+        let of_path = |it: &PathId| (scope.covers(it.as_str()) || it.covers(scope.as_str())).then(|| self.clone());
+        let of_deployment = |it: &Arc<Deployment>| part_of(it, scope);
+        match self {
+            Self::AppPut { version, .. } => of_app(&version.spec.id),
+            Self::AppRemoved { app }
+            | Self::PlacementFailed { app, .. }
+            | Self::BackoffReset { app }
+            | Self::RunChanged { app, .. } => of_app(app),
+            Self::DeploymentStarted { deployment } => {
+                Some(Self::DeploymentStarted { deployment: of_deployment(deployment)? })
+            }
+            Self::DeploymentStepped { deployment } => {
+                Some(Self::DeploymentStepped { deployment: of_deployment(deployment)? })
+            }
+            Self::DeploymentPaused { deployment } => {
+                Some(Self::DeploymentPaused { deployment: of_deployment(deployment)? })
+            }
+            Self::DeploymentContinued { deployment } => {
+                Some(Self::DeploymentContinued { deployment: of_deployment(deployment)? })
+            }
+            Self::DeploymentSettled { deployment, app } => {
+                of_app(app)?;
+                Some(Self::DeploymentSettled { deployment: of_deployment(deployment)?, app: app.clone() })
+            }
+            Self::DeploymentEnded { deployment } => {
+                Some(Self::DeploymentEnded { deployment: of_deployment(deployment)? })
+            }
+            Self::ReservationChanged { reservation } => of_app(&reservation.app),
+            Self::InstanceLaunched { instance }
+            | Self::InstanceStopping { instance }
+            | Self::InstanceChanged { instance }
+            | Self::HealthChanged { instance, .. }
+            | Self::InstanceReady { instance }
+            | Self::InstanceTold { instance }
+            | Self::InstanceEntered { instance, .. }
+            | Self::InstanceRemoved { instance } => of_app(&instance.app),
+            Self::GroupChanged { group, .. } => scope.covers(group.as_str()).then(|| self.clone()),
+            Self::LockTaken { lock } | Self::LockEnded { lock, .. } => of_path(&lock.path),
+            Self::RunPolicyChanged { path, .. } | Self::ReleaseAdded { project: path, .. } => of_path(path),
+            Self::PerfReportAdded { app, .. } => of_path(app),
+            Self::EnvironmentPut { environment }
+            | Self::EnvironmentEnding { environment }
+            | Self::EnvironmentEnded { environment } => of_path(&environment.path),
+            Self::TokenAdded { token } | Self::TokenRevoked { token } => {
+                scope.covers(token.scope.as_str()).then(|| self.clone())
+            }
+            Self::SecretSet { path, .. } | Self::SecretRemoved { path } => is_seen(path, scope).then(|| self.clone()),
+            Self::NodeChanged { .. }
+            | Self::NodeJudged { .. }
+            | Self::NodeRemoved { .. }
+            | Self::MemberAdded { .. }
+            | Self::MemberRemoved { .. } => Some(self.clone()),
+            Self::OrphansChanged { .. } => scope.is_root().then(|| self.clone()),
+        }
+    }
+}
+
+impl Command {
+    /// What a user must be allowed to do who asks for it; the rest is for leaders and agents to ask.
+    const fn needs(&self) -> Role {
+        match self {
+            Self::LogOut { .. } => Role::Viewer,
+            Self::PutApps { .. }
+            | Self::ScaleApps { .. }
+            | Self::RestartApp { .. }
+            | Self::RemoveApp { .. }
+            | Self::RestoreApp { .. }
+            | Self::RestoreApps { .. }
+            | Self::PutGroup { .. }
+            | Self::ScaleGroup { .. }
+            | Self::RestoreGroup { .. }
+            | Self::RemoveGroup { .. }
+            | Self::RollBack { .. }
+            | Self::Cancel { .. }
+            | Self::Deploy { .. }
+            | Self::PutEnvironment { .. }
+            | Self::EndEnvironment { .. }
+            | Self::Pause { .. }
+            | Self::Continue { .. }
+            | Self::Kill { .. }
+            | Self::ChangeVolumes { .. }
+            | Self::ResetBackoff { .. }
+            | Self::Lock { .. }
+            | Self::Pin { .. }
+            | Self::Unlock { .. }
+            | Self::AddRelease { .. }
+            | Self::AddPerfReport { .. }
+            | Self::SetSecret { .. }
+            | Self::RemoveSecret { .. } => Role::Deployer,
+            Self::Enter { .. }
+            | Self::Cordon { .. }
+            | Self::Move { .. }
+            | Self::RemoveNode { .. }
+            | Self::RemoveMember { .. }
+            | Self::RemoveOrphans { .. }
+            | Self::AdoptOrphans { .. } => Role::Operator,
+            Self::AddToken { .. }
+            | Self::RevokeToken { .. }
+            | Self::SetRunPolicy { .. }
+            | Self::Found { .. }
+            | Self::Configure { .. }
+            | Self::Announce { .. }
+            | Self::Compare {}
+            | Self::Compared { .. }
+            | Self::InviteMember { .. }
+            | Self::AddMembers { .. }
+            | Self::Revoke { .. }
+            | Self::Raise { .. }
+            | Self::Register { .. }
+            | Self::Lose { .. }
+            | Self::Hold { .. }
+            | Self::Degrade { .. }
+            | Self::FindStrangers { .. }
+            | Self::Report { .. }
+            | Self::Execute { .. } => Role::Admin,
+        }
+    }
+}
+
+/// The group, and whatever its update names in it: that it is inside is for others to check.
+fn paths_of(update: &GroupUpdate) -> Vec<PathId> {
+    let mut paths = Vec::new();
+    let mut left = vec![update];
+    while let Some(GroupUpdate { id, apps, groups, .. }) = left.pop() {
+        paths.push(id.clone());
+        paths.extend(apps.iter().flatten().map(|it| PathId::from(&it.id)));
+        left.extend(groups.iter().flatten());
+    }
+    paths
+}

@@ -1,0 +1,60 @@
+//! Queries about persistent volumes: which ones an app uses, and what an importing instance loads.
+
+use crate::state::State;
+use crate::state::level::VOLUMES;
+use model::{App, AppSpec, DATA_LABEL, Instance, Reservation, VolumeRole};
+use std::sync::Arc;
+
+impl State {
+    /// The volumes that belong to an app, oldest first.
+    pub fn volumes_of<'a>(&'a self, app: &'a App) -> impl Iterator<Item = &'a Arc<Reservation>> {
+        app.reservations.iter().filter_map(|it| self.reservations.get(it))
+    }
+
+    /// The volumes of an app's desired instances, oldest first.
+    pub fn active_volumes<'a>(&'a self, app: &'a App) -> impl Iterator<Item = &'a Arc<Reservation>> {
+        self.volumes_of(app).filter(|it| it.is_active())
+    }
+
+    /// Whether the app runs an instance on this volume, or is about to launch one.
+    pub fn is_volume_needed(&self, volume: &Reservation) -> bool {
+        let has_instances = |app: &Arc<App>| app.n_wanted() > 0 && app.aim().unwrap_or(&app.current).spec.is_resident();
+        let Some(app) = self.live_app(&volume.app).filter(|_| volume.is_active()) else { return false };
+        has_instances(app) || self.volume_user(volume).is_some()
+    }
+
+    /// The instance that holds a volume, unless it has ended or is stopping.
+    pub fn volume_user(&self, volume: &Reservation) -> Option<&Arc<Instance>> {
+        self.instances.get(&volume.holder?).filter(|it| it.is_wanted())
+    }
+
+    /// The definition that has a volume's paths and sizes.
+    pub fn volume_definition<'a>(&'a self, volume: &'a Reservation) -> Option<&'a AppSpec> {
+        match &volume.role {
+            VolumeRole::Retained(retention) => Some(&retention.definition),
+            _ => self.apps.get(&volume.app)?.volume_definition(),
+        }
+    }
+
+    /// How long volumes are retained, in milliseconds. It is 0 until every server supports retention.
+    pub fn volume_retention_ms(&self) -> u64 {
+        if self.level() >= VOLUMES { self.settings.volume_retention_ms } else { 0 }
+    }
+
+    /// Makes the definition that an agent receives name the snapshot of the running import, if that loads the instance's
+    /// volume. Agents need no other knowledge of imports.
+    pub(crate) fn with_import(&self, instance: &Instance, mut spec: Arc<AppSpec>) -> Arc<AppSpec> {
+        let import = instance.reservation.and_then(|volume| {
+            let import = self.apps.get(&instance.app)?.running_import()?;
+            import.loads(volume).then_some(import)
+        });
+        if let Some(import) = import {
+            let labels = &mut Arc::make_mut(&mut spec).policy.labels;
+            match &import.source {
+                Some(source) => labels.insert(DATA_LABEL.to_owned(), source.snapshot().to_string()),
+                None => labels.remove(DATA_LABEL),
+            };
+        }
+        spec
+    }
+}

@@ -1,0 +1,5 @@
+//! Tests of jobs.
+
+pub(crate) mod job_triggers;
+pub(crate) mod jobs;
+pub(crate) mod release_commands;

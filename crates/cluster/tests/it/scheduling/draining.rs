@@ -1,0 +1,172 @@
+//! Nodes that are closed, and emptied.
+
+use crate::support::*;
+use cluster::dry_run::evacuation::{Evacuation, Why, evacuate};
+use cluster::dry_run::remedy::Fix;
+use cluster::scheduling::explain;
+use cluster::*;
+use model::protocol::Seen;
+use std::collections::BTreeMap;
+
+fn close(cluster: &mut Cluster, node: &str, drains: bool, for_ms: Option<u64>) {
+    let terms = Some(CordonTerms { drains, reason: "kernel update".to_owned(), for_ms });
+    cluster.ask_as("anna", Command::Cordon { node: NodeId::new(node), terms }).unwrap();
+}
+
+fn open(cluster: &mut Cluster, node: &str) -> Result<Applied, Rejected> {
+    cluster.ask(Command::Cordon { node: NodeId::new(node), terms: None })
+}
+
+fn foreseen(cluster: &Cluster, node: &str) -> Evacuation {
+    let before = cluster.state.clone();
+    let seen = evacuate(&cluster.state, &NodeId::new(node), Moment(cluster.now)).unwrap();
+    assert_eq!(cluster.state, before, "nothing changes");
+    seen
+}
+
+/// How many instances of an app that shall run are on each node.
+fn places(cluster: &Cluster, app: &str) -> BTreeMap<String, u32> {
+    let mut places = BTreeMap::new();
+    for it in cluster.wanted(app) {
+        *places.entry(cluster.state.instance(it).unwrap().node.to_string()).or_default() += 1;
+    }
+    places
+}
+
+/// One agent does one thing that is asked of it; whether there was any.
+fn one_step(cluster: &mut Cluster) -> bool {
+    let todo = cluster.state.instances().find(|it| it.goal != Goal::Run || it.condition == Condition::Staging).cloned();
+    let Some(todo) = todo else { return false };
+    let running =
+        Seen::Running { ip: None, health: Health::Healthy, checks: Vec::new(), readiness: Readiness::default() };
+    cluster.see(todo.id, if todo.goal == Goal::Run { running } else { Seen::Removed });
+    true
+}
+
+#[test]
+fn the_instances_of_a_drained_node_move_and_no_app_falls_below_its_floor() {
+    // Minimum health and over-capacity in percent; so many of 8 must serve at each moment, and so many may exist.
+    for (min_health, max_over, floor, most) in
+        [(100, 100, 8, 16), (100, 0, 8, 9), (50, 25, 8, 10), (50, 0, 4, 8), (0, 0, 0, 8), (0, 100, 8, 16)]
+    {
+        let mut cluster = Cluster::with_nodes(4);
+        cluster.put(upgrade(app("/web", 8), min_health, max_over)).unwrap();
+        cluster.settle();
+        assert_eq!(places(&cluster, "/web")["n1"], 2);
+        let seen = foreseen(&cluster, "n1");
+        assert_eq!(seen.stays, [], "{min_health} {max_over}");
+
+        let before = places(&cluster, "/web");
+        close(&mut cluster, "n1", true, None);
+        loop {
+            let all: Vec<_> = cluster.state.instances().collect();
+            let serving = all.iter().filter(|it| it.is_wanted() && it.health == Health::Healthy).count();
+            assert!(serving >= floor && all.len() <= most, "{min_health} {max_over}: {}", cluster.picture("/web"));
+            if !one_step(&mut cluster) {
+                break;
+            }
+        }
+        let after = places(&cluster, "/web");
+        assert_eq!((after.get("n1"), after.values().sum::<u32>()), (None, 8), "{min_health} {max_over}");
+        let came = after.iter().map(|(node, n)| (NodeId::new(node), n - before.get(node).copied().unwrap_or(0)));
+        let came: BTreeMap<NodeId, u32> = came.filter(|(_, n)| *n > 0).collect();
+        if floor == 8 {
+            assert_eq!(seen.moves[&id("/web")], came, "they go where it was said");
+        }
+        assert!(!cluster.is_deploying() && foreseen(&cluster, "n1") == Evacuation::default());
+    }
+}
+
+#[test]
+fn what_cannot_move_stays_with_its_reason_and_what_would_help() {
+    let mut cluster = Cluster::with_nodes(2);
+    let volume = PersistentVolume { container_path: "data".to_owned(), size_mib: 100, mode: VolumeMode::Rw };
+    let mut db = constrained(app("/db", 1), &[("hostname", Operator::Like, Some("n1"))]);
+    db.run.volumes = vec![Volume::Persistent(volume)];
+    db.policy.upgrade = UpgradeStrategy { min_health_ppm: 0, max_over_ppm: 0 };
+    // Where no more may exist than are wanted, none is ended that would find no other place.
+    let large = |name: &str, over: u32| {
+        let mut spec = upgrade(app(name, 2), 50, over);
+        spec.run.resources.memory_bytes = 1_000 * MIB;
+        constrained(spec, &[("hostname", Operator::MaxPer, Some("1"))])
+    };
+    let _ = cluster.put(db);
+    cluster.put(large("/large", 0)).unwrap();
+    cluster.put(large("/larger", 50)).unwrap();
+    cluster.put(app("/small", 2)).unwrap();
+    cluster.settle();
+    let seen = foreseen(&cluster, "n1");
+    let stays: Vec<_> = seen.stays.iter().map(|it| (it.app.as_str(), it.n)).collect();
+    assert_eq!(stays, [("/db", 1), ("/large", 1), ("/larger", 1)]);
+    assert_eq!(seen.stays[0].why, Why::Volume);
+    for stay in &seen.stays[1..] {
+        let Why::NoPlace(refused, remedies) = &stay.why else { panic!("{stay:?}") };
+        assert_eq!(refused.n_declining, 2, "{refused:?}");
+        assert!(remedies.iter().any(|it| matches!(it.fixes[..], [Fix::Constraint(_)])), "{remedies:?}");
+    }
+
+    close(&mut cluster, "n1", true, None);
+    cluster.settle();
+    for app in ["/db", "/large", "/larger"] {
+        assert_eq!(places(&cluster, app)["n1"], 1, "{app}");
+    }
+    assert_eq!(places(&cluster, "/small"), BTreeMap::from([("n2".to_owned(), 2)]));
+    assert_eq!(foreseen(&cluster, "n1").stays.len(), 3, "it can be asked again");
+    // There is a place now.
+    cluster.register("n3", &[("rack", "a")]).unwrap();
+    cluster.settle();
+    assert_eq!(places(&cluster, "/large").get("n1"), None);
+    assert_eq!(cluster.picture("/large"), "2 new healthy");
+}
+
+#[test]
+fn a_cordoned_node_keeps_what_it_has_takes_nothing_and_opens_by_itself() {
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.put(app("/web", 2)).unwrap();
+    cluster.settle();
+    close(&mut cluster, "n1", false, Some(60_000));
+    cluster.put(app("/web", 6)).unwrap();
+    cluster.settle();
+    assert_eq!(places(&cluster, "/web"), BTreeMap::from([("n1".to_owned(), 1), ("n2".to_owned(), 5)]));
+    // It is so also for an agent that comes back.
+    cluster.ask(Command::Lose { node: NodeId::new("n1") }).unwrap();
+    cluster.register("n1", &[("rack", "a")]).unwrap();
+    cluster.put(app("/web", 7)).unwrap();
+    cluster.settle();
+    assert!(places(&cluster, "/web").get("n1").is_none_or(|it| *it <= 1));
+    let cordon = cluster.state.node(&NodeId::new("n1")).unwrap().cordon.clone().unwrap();
+    assert_eq!(cordon.told(), "is cordoned by anna: kernel update");
+    let mut large = app("/large", 1);
+    large.run.resources.memory_bytes = 8_100 * MIB;
+    cluster.put(large).unwrap();
+    let waiting = explain::app(&cluster.state, cluster.app("/large"), Moment(cluster.now)).unwrap();
+    assert!(waiting.nodes.iter().any(|it| it.2 == "the node is cordoned by anna: kernel update"), "{waiting:?}");
+
+    cluster.wait(60_000);
+    assert_eq!(cluster.state.node(&NodeId::new("n1")).unwrap().cordon, None);
+    assert_eq!(open(&mut cluster, "n1"), Err(Rejected::Nothing));
+    assert!(matches!(open(&mut cluster, "n9"), Err(Rejected::NoNode { .. })));
+}
+
+#[test]
+fn a_drain_can_be_cancelled_and_does_not_hold_up_a_deployment() {
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.put(app("/web", 4)).unwrap();
+    cluster.settle();
+    close(&mut cluster, "n1", true, None);
+    open(&mut cluster, "n1").unwrap();
+    cluster.settle();
+    assert_eq!(cluster.picture("/web"), "4 new healthy");
+    assert!(places(&cluster, "/web")["n1"] > 0, "those that have no successor yet stay");
+
+    close(&mut cluster, "n1", true, None);
+    cluster.put(image(app("/web", 4), "web:2")).unwrap();
+    cluster.settle();
+    assert_eq!((cluster.picture("/web"), cluster.is_deploying()), ("4 new healthy".to_owned(), false));
+    assert_eq!(places(&cluster, "/web"), BTreeMap::from([("n2".to_owned(), 4)]));
+    // Nothing takes them from the only node that is left, and a deployment ends all the same.
+    close(&mut cluster, "n2", true, None);
+    cluster.ask(Command::ScaleApps { apps: Vec::new(), force: false }).ok();
+    cluster.settle();
+    assert_eq!(cluster.picture("/web"), "4 new healthy");
+}

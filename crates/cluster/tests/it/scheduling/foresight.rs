@@ -1,0 +1,113 @@
+//! What is said of a change is what comes of it.
+
+use crate::support::{Cluster, app, id, image, upgrade};
+use cluster::dry_run::foresight::{Foreseen, Foresight, Warning, foresee};
+use cluster::*;
+
+fn put(spec: AppSpec) -> Command {
+    Command::PutApps { apps: vec![(spec, Expect::Any)], force: false }
+}
+
+fn ask(cluster: &Cluster, command: Command) -> Foresight {
+    let before = cluster.state.clone();
+    let seen = foresee(&cluster.state, Principal::at("10.0.0.1"), command, Moment(cluster.now)).unwrap();
+    assert_eq!(cluster.state, before, "nothing changes");
+    seen
+}
+
+/// So many are started, ended and kept, and so many at once.
+fn figures(it: &Foreseen) -> (u32, u32, u32, u32) {
+    (it.starts.values().sum(), it.ends, it.stays, it.at_once)
+}
+
+#[test]
+fn what_is_there_already_is_said_to_be_unchanged() {
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.put(app("/web", 2)).unwrap();
+    cluster.settle();
+    assert_eq!(ask(&cluster, put(app("/web", 2))), Foresight::default());
+}
+
+#[test]
+fn an_update_is_played_as_it_will_be() {
+    for (min_health, max_over, at_once) in [(100, 50, 2), (50, 0, 2), (0, 0, 4), (100, 100, 4)] {
+        let mut cluster = Cluster::with_nodes(4);
+        cluster.put(upgrade(app("/web", 4), min_health, max_over)).unwrap();
+        cluster.settle();
+        let update = image(upgrade(app("/web", 4), min_health, max_over), "web:2");
+        let seen = ask(&cluster, put(update.clone()));
+        assert_eq!(seen.waiting, [""; 0]);
+        assert_eq!(figures(&seen.apps[0]), (4, 4, 0, at_once), "{min_health} {max_over}");
+        let images = |it: &Option<std::sync::Arc<AppVersion>>| it.as_ref().unwrap().spec.run.image.clone();
+        assert_eq!(
+            (images(&seen.apps[0].before), images(&seen.apps[0].after)),
+            ("web:1".to_owned(), "web:2".to_owned())
+        );
+
+        cluster.put(update).unwrap();
+        cluster.settle();
+        let mut on = std::collections::BTreeMap::new();
+        for it in cluster.wanted("/web") {
+            *on.entry(cluster.state.instance(it).unwrap().node.clone()).or_insert(0) += 1;
+        }
+        assert_eq!(seen.apps[0].starts, on, "they go where it was said");
+    }
+}
+
+#[test]
+fn what_will_wait_is_said_with_its_reason() {
+    let mut cluster = Cluster::with_nodes(2);
+    let mut large = app("/large", 3);
+    large.run.resources.memory_bytes = 5 << 30;
+    let seen = ask(&cluster, put(large.clone()));
+    assert_eq!(figures(&seen.apps[0]), (2, 0, 0, 2));
+    assert!(
+        seen.waiting[0].contains("/large: 1 to launch; no node takes one: InsufficientMemory on 2"),
+        "{:?}",
+        seen.waiting
+    );
+
+    // One that must not miss an instance, and has no room for one more.
+    large.instances = 2;
+    cluster.put(large.clone()).unwrap();
+    cluster.settle();
+    let seen = ask(&cluster, put(upgrade(image(large.clone(), "web:2"), 100, 0)));
+    assert_eq!(figures(&seen.apps[0]), (0, 0, 2, 0));
+    assert!(seen.waiting.iter().any(|it| it.contains("no node takes one")), "{:?}", seen.waiting);
+    let seen = ask(&cluster, put(upgrade(image(large, "web:2"), 50, 0)));
+    assert_eq!((figures(&seen.apps[0]), seen.waiting.len()), ((2, 2, 0, 1), 0));
+}
+
+#[test]
+fn turns_scaling_and_removals_are_foreseen() {
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.put(app("/pay/db", 1)).unwrap();
+    cluster.settle();
+    let mut web = app("/web", 1);
+    web.policy.dependencies = vec![PathId::parse("/pay").unwrap()];
+    let apps = vec![(web, Expect::Any), (image(app("/pay/db", 1), "db:2"), Expect::Any)];
+    let seen = ask(&cluster, Command::PutApps { apps, force: false });
+    let turns: Vec<_> = seen.apps.iter().map(|it| (it.app.as_str(), it.step, it.before.is_some())).collect();
+    assert_eq!(turns, [("/pay/db", 1, true), ("/web", 2, false)]);
+
+    let seen = ask(&cluster, put(app("/pay/db", 3)));
+    assert_eq!(figures(&seen.apps[0]), (2, 0, 1, 2));
+    let seen = ask(&cluster, Command::RemoveApp { app: id("/pay/db"), force: false });
+    assert_eq!((figures(&seen.apps[0]), &seen.apps[0].after), ((0, 1, 0, 0), &None));
+    let refused = Command::RemoveApp { app: id("/nowhere"), force: false };
+    let refused = foresee(&cluster.state, Principal::Leader, refused, Moment(cluster.now)).unwrap_err();
+    assert_eq!(refused, Rejected::NoApp { app: id("/nowhere") });
+}
+
+#[test]
+fn what_is_odd_is_said() {
+    let cluster = Cluster::with_nodes(1);
+    let odd = |spec: AppSpec| ask(&cluster, put(spec)).apps[0].warnings.clone();
+    let mutable = |image: &str| Warning::MutableImage { image: image.to_owned() };
+    assert_eq!(odd(app("/web", 2)), []);
+    let mut bare = image(app("/web", 1), "host:5000/web");
+    bare.policy.health_checks.clear();
+    assert_eq!(odd(bare), [mutable("host:5000/web"), Warning::NoHealthCheck, Warning::OneInstance]);
+    assert_eq!(odd(image(app("/web", 2), "web:latest")), [mutable("web:latest")]);
+    assert_eq!(odd(image(app("/web", 2), "web@sha256:0123")), []);
+}

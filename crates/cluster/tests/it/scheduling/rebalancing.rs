@@ -1,0 +1,168 @@
+//! Nodes that are filled again because somebody asks for it.
+
+use crate::support::*;
+use cluster::apply::Bond;
+use cluster::dry_run::rebalancing::{Rebalancing, Why, rebalance};
+use cluster::scheduling::gain::Gain;
+use cluster::*;
+use std::collections::BTreeMap;
+
+fn foreseen(cluster: &Cluster) -> Rebalancing {
+    let before = cluster.state.clone();
+    let seen = rebalance(&cluster.state, Moment(cluster.now));
+    assert_eq!(cluster.state, before, "nothing changes");
+    seen
+}
+
+fn tell(cluster: &mut Cluster, seen: &Rebalancing) -> Result<Applied, Rejected> {
+    let instances = seen.moves.iter().map(|it| it.instance).collect();
+    cluster.ask_as("anna", Command::Move { instances })
+}
+
+/// So many MiB of the 8192 that a node has.
+fn sized(mut spec: AppSpec, mib: u64) -> AppSpec {
+    spec.run.resources = Resources { cpu_milli: 10, memory_bytes: mib * MIB, disk_bytes: 0 };
+    spec
+}
+
+/// How many instances that shall run are on each node, app by app.
+fn places(cluster: &Cluster) -> BTreeMap<(String, String), i64> {
+    let mut places = BTreeMap::new();
+    for it in cluster.state.instances().filter(|it| it.is_wanted()) {
+        *places.entry((it.app.to_string(), it.node.to_string())).or_default() += 1;
+    }
+    places
+}
+
+fn lose(cluster: &mut Cluster, node: &str) {
+    cluster.ask(Command::Lose { node: NodeId::new(node) }).unwrap();
+    cluster.settle();
+}
+
+/// One agent after the other does one thing that is asked of it.
+fn step_by_step(cluster: &mut Cluster, mut look: impl FnMut(&Cluster)) {
+    let is_due = |it: &&std::sync::Arc<Instance>| it.goal != Goal::Run || it.condition == Condition::Staging;
+    look(cluster);
+    loop {
+        let todo = cluster.state.instances().find(is_due).cloned();
+        let Some(todo) = todo else { return };
+        let running = protocol::Seen::Running {
+            ip: None,
+            health: Health::Healthy,
+            checks: Vec::new(),
+            readiness: Readiness::default(),
+        };
+        cluster.see(todo.id, if todo.goal == Goal::Run { running } else { protocol::Seen::Removed });
+        look(cluster);
+    }
+}
+
+#[test]
+fn a_node_that_comes_back_empty_is_filled_as_it_was_said_and_no_app_falls_below_its_floor() {
+    let mut cluster = Cluster::with_nodes(3);
+    let apps = [("/web", 8, 400), ("/api", 3, 300), ("/jobs", 2, 600), ("/one", 1, 500)];
+    for (name, n, mib) in apps {
+        cluster.put(sized(app(name, n), mib)).unwrap();
+    }
+    cluster.settle();
+    assert_eq!(foreseen(&cluster), Rebalancing::default(), "what is even stays");
+    lose(&mut cluster, "n3");
+    cluster.register("n3", &[("rack", "a")]).unwrap();
+    cluster.settle();
+    let before = places(&cluster);
+    assert!(before.keys().all(|it| it.1 != "n3"), "nothing moves by itself: {before:?}");
+
+    let seen = foreseen(&cluster);
+    assert!((3..=6).contains(&seen.moves.len()), "few moves: {seen:?}");
+    assert!(seen.moves.iter().all(|it| it.to.as_str() == "n3"), "{seen:?}");
+    assert!(seen.moves.iter().any(|it| it.app.as_str() == "/api" && matches!(it.gain, Gain::Apart(2))), "{seen:?}");
+    let mut said = before.clone();
+    for it in &seen.moves {
+        *said.entry((it.app.to_string(), it.from.to_string())).or_default() -= 1;
+        *said.entry((it.app.to_string(), it.to.to_string())).or_default() += 1;
+    }
+    said.retain(|_, n| *n > 0);
+
+    tell(&mut cluster, &seen).unwrap();
+    assert_eq!(cluster.state.moving().count(), seen.moves.len());
+    step_by_step(&mut cluster, |cluster| {
+        for (name, n, _) in apps {
+            let all: Vec<_> = cluster.state.instances().filter(|it| it.app == id(name)).collect();
+            let serving = all.iter().filter(|it| it.is_wanted() && it.health == Health::Healthy).count();
+            assert!(serving >= n as usize && all.len() <= 2 * n as usize, "{}", cluster.picture(name));
+        }
+    });
+    assert_eq!(places(&cluster), said, "they go where it was said");
+    assert_eq!((cluster.state.moving().count(), cluster.is_deploying()), (0, false));
+    assert_eq!(foreseen(&cluster), Rebalancing::default(), "once is enough");
+}
+
+#[test]
+fn what_is_bound_stays_with_its_reason() {
+    let mut cluster = Cluster::with_nodes(1);
+    let volume = PersistentVolume { container_path: "data".to_owned(), size_mib: 100, mode: VolumeMode::Rw };
+    let mut db = sized(app("/db", 1), 1_000);
+    db.run.volumes = vec![Volume::Persistent(volume)];
+    db.policy.upgrade = UpgradeStrategy { min_health_ppm: 0, max_over_ppm: 0 };
+    cluster.put(db).unwrap();
+    cluster.put(upgrade(sized(app("/tight", 2), 1_000), 50, 0)).unwrap();
+    cluster.put(sized(app("/held", 1), 1_000)).unwrap();
+    cluster.put(constrained(sized(app("/here", 1), 1_000), &[("hostname", Operator::Like, Some("n1"))])).unwrap();
+    cluster.put(sized(app("/free", 1), 1_000)).unwrap();
+    cluster.settle();
+    let terms = LockTerms { reason: "incident".to_owned(), link: String::new(), for_ms: None };
+    cluster.ask_as("anna", Command::Lock { path: PathId::from(&id("/held")), terms }).unwrap();
+    cluster.register("n2", &[("rack", "b")]).unwrap();
+
+    let seen = foreseen(&cluster);
+    assert_eq!(seen.moves.iter().map(|it| it.app.as_str()).collect::<Vec<_>>(), ["/free"], "{seen:?}");
+    let why = |app: &str| seen.stays.get(&id(app));
+    assert_eq!(why("/db"), Some(&Why::Bound(Bond::Volume)));
+    assert_eq!(why("/tight"), Some(&Why::Bound(Bond::NoSpare)));
+    assert!(matches!(why("/held"), Some(Why::Bound(Bond::Lock(it))) if it.owner == "anna"), "{seen:?}");
+    assert!(matches!(why("/here"), Some(Why::Refused(_, it)) if it.contains("hostname:LIKE:n1")), "{seen:?}");
+    assert_eq!(seen.stays.len(), 4, "{seen:?}");
+    // Whoever asks for more gets no more.
+    let all = cluster.state.instances().map(|it| it.id).collect();
+    cluster.ask(Command::Move { instances: all }).unwrap();
+    cluster.settle();
+    let moved: Vec<_> = places(&cluster).into_keys().filter(|it| it.1 == "n2").map(|it| it.0).collect();
+    assert_eq!((moved, cluster.state.moving().count()), (vec!["/free".to_owned()], 0));
+}
+
+#[test]
+fn who_was_told_to_move_stays_once_that_has_lost_its_sense() {
+    let filled = || {
+        let mut cluster = Cluster::with_nodes(1);
+        cluster.put(sized(app("/web", 4), 1_000)).unwrap();
+        cluster.settle();
+        cluster.register("n2", &[("rack", "b")]).unwrap();
+        let seen = foreseen(&cluster);
+        assert_eq!(seen.moves.len(), 2, "{seen:?}");
+        (cluster, seen)
+    };
+    let at_home = BTreeMap::from([(("/web".to_owned(), "n1".to_owned()), 4)]);
+
+    let (mut cluster, seen) = filled();
+    tell(&mut cluster, &seen).unwrap();
+    cluster.ask(Command::Move { instances: Vec::new() }).unwrap();
+    cluster.settle();
+    assert_eq!((places(&cluster), cluster.picture("/web")), (at_home.clone(), "4 new healthy".to_owned()), "cancelled");
+    assert_eq!(cluster.ask(Command::Move { instances: Vec::new() }), Err(Rejected::Nothing));
+
+    let (mut cluster, seen) = filled();
+    lose(&mut cluster, "n2");
+    tell(&mut cluster, &seen).unwrap();
+    cluster.settle();
+    assert_eq!((places(&cluster), cluster.state.moving().count()), (at_home, 0), "the other node is gone");
+    cluster.register("n2", &[("rack", "b")]).unwrap();
+    cluster.settle();
+    assert!(places(&cluster).keys().all(|it| it.1 == "n1"), "nobody moves later");
+
+    let (mut cluster, seen) = filled();
+    tell(&mut cluster, &seen).unwrap();
+    cluster.put(image(sized(app("/web", 4), 1_000), "web:2")).unwrap();
+    cluster.settle();
+    assert_eq!((cluster.picture("/web"), cluster.is_deploying()), ("4 new healthy".to_owned(), false));
+    assert_eq!(cluster.state.moving().count(), 0);
+}

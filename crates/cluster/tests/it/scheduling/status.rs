@@ -1,0 +1,189 @@
+//! How an app is, in one word: each word forced, and what is said beside it.
+
+use crate::support::{Cluster, MIB, app, id, image};
+use cluster::scheduling::explain;
+use cluster::scheduling::status::{self, RULES, Status, Word};
+use cluster::*;
+use model::protocol::Seen;
+
+fn of(cluster: &Cluster, name: &str) -> Status {
+    status::of(&cluster.state, cluster.app(name), Moment(cluster.now))
+}
+
+/// The word, and the reason behind it.
+fn said(cluster: &Cluster, name: &str) -> String {
+    let Status { word, reason, .. } = of(cluster, name);
+    format!("{} {reason}", word.name()).trim_end().to_owned()
+}
+
+fn running(health: Health) -> Seen {
+    Seen::Running { ip: None, health, checks: Vec::new(), readiness: Readiness::default() }
+}
+
+fn not_started(message: &str) -> Seen {
+    Seen::Ended(End { kind: EndKind::NotStarted, exit_code: None, message: message.to_owned() })
+}
+
+#[test]
+fn an_app_that_lives_is_deploying_then_running_and_again_when_it_is_changed() {
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.put(app("/web", 2)).unwrap();
+    let accepted = cluster.app("/web").current.version;
+    assert_eq!((said(&cluster, "/web"), of(&cluster, "/web").since), ("deploying 0 of 2".to_owned(), accepted));
+    cluster.settle();
+    let since = of(&cluster, "/web").since;
+    assert_eq!(said(&cluster, "/web"), "running");
+    assert!(since > accepted, "since all of them serve");
+    cluster.wait(60_000);
+    assert_eq!(of(&cluster, "/web").since, since);
+    cluster.put(image(app("/web", 2), "web:2")).unwrap();
+    cluster.obey(Health::Unknown);
+    assert_eq!(said(&cluster, "/web"), "deploying 0 of 2");
+    cluster.settle();
+    assert_eq!(said(&cluster, "/web"), "deploying 0 of 2", "not healthy yet");
+    for it in cluster.wanted("/web") {
+        cluster.see(it, running(Health::Healthy));
+    }
+    cluster.settle();
+    assert_eq!(said(&cluster, "/web"), "running");
+    cluster.put(image(app("/web", 0), "web:2")).unwrap();
+    assert_eq!(said(&cluster, "/web"), "deploying stops");
+    cluster.settle();
+    assert_eq!(said(&cluster, "/web"), "suspended");
+}
+
+#[test]
+fn what_no_node_takes_waits_for_what_most_of_them_lack() {
+    let mut cluster = Cluster::with_nodes(3);
+    let mut large = app("/large", 1);
+    large.run.resources.memory_bytes = 16_384 * MIB;
+    cluster.put(large.clone()).unwrap();
+    let accepted = cluster.app("/large").current.version;
+    assert_eq!(said(&cluster, "/large"), "waiting memory");
+    cluster.wait(300_000);
+    assert_eq!(of(&cluster, "/large").since, accepted);
+    let queued = explain::app(&cluster.state, cluster.app("/large"), Moment(cluster.now)).unwrap();
+    assert_eq!((queued.since, queued.count), (accepted, 1), "the queue says the same");
+
+    let mut alone = Cluster::with_nodes(0);
+    alone.put(app("/web", 1)).unwrap();
+    assert_eq!(said(&alone, "/web"), "waiting no node");
+}
+
+#[test]
+fn an_app_that_crashes_again_and_again_is_one_long_loop() {
+    let mut cluster = Cluster::with_nodes(1);
+    let mut spec = app("/web", 1);
+    spec.policy.health_checks.clear();
+    cluster.put(spec).unwrap();
+    let mut first = None;
+    for n in 1..=6 {
+        cluster.obey(Health::Unknown);
+        // For a moment it serves.
+        cluster.wait(100);
+        let word = of(&cluster, "/web").word;
+        assert_eq!(word == Word::CrashLooping, n > 2, "try {n}: {word:?}");
+        cluster.crash(cluster.wanted("/web")[0]);
+        let Status { since, restarts, next_retry, reason, word } = of(&cluster, "/web");
+        let first = *first.get_or_insert(since);
+        assert_eq!((word == Word::CrashLooping, restarts, &*reason), (n > 1, n, "exit code 1"), "failure {n}");
+        assert_eq!(since, first, "failure {n}");
+        assert!(next_retry.is_some_and(|it| it.0 > cluster.now), "failure {n}");
+        cluster.obey(Health::Unknown);
+        while cluster.wanted("/web").is_empty() {
+            cluster.wait(100);
+        }
+    }
+    cluster.obey(Health::Unknown);
+    assert_eq!(of(&cluster, "/web").word, Word::CrashLooping, "it may end at once again");
+    cluster.wait(5_000);
+    let Status { word, restarts, next_retry, .. } = of(&cluster, "/web");
+    assert_eq!((word, restarts, next_retry), (Word::Running, 6, None));
+    cluster.put(image(app("/web", 1), "web:2")).unwrap();
+    assert_eq!(of(&cluster, "/web").restarts, 0, "another definition has not failed yet");
+}
+
+#[test]
+fn one_crash_among_many_is_no_loop() {
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.put(app("/web", 10)).unwrap();
+    cluster.settle();
+    cluster.wait(600_000);
+    // As when a machine starts anew: all that it has ends at once.
+    for it in cluster.wanted("/web") {
+        cluster.crash(it);
+        assert!(said(&cluster, "/web").starts_with("degraded"), "{}", said(&cluster, "/web"));
+    }
+    cluster.settle();
+    let Status { word, restarts, .. } = of(&cluster, "/web");
+    assert_eq!((word, restarts), (Word::Running, 10));
+}
+
+#[test]
+fn what_cannot_be_started_is_delayed_until_it_starts() {
+    let mut cluster = Cluster::with_nodes(1);
+    cluster.put(app("/web", 1)).unwrap();
+    for n in 1..4 {
+        cluster.see(cluster.wanted("/web")[0], not_started("image web:1 cannot be pulled: no such host"));
+        assert_eq!(said(&cluster, "/web"), "delayed image");
+        cluster.obey(Health::Unknown);
+        while cluster.wanted("/web").is_empty() {
+            cluster.wait(100);
+        }
+        assert_eq!((said(&cluster, "/web"), of(&cluster, "/web").restarts), ("delayed image".to_owned(), n), "a try");
+    }
+    cluster.settle();
+    cluster.wait(5_000);
+    assert_eq!(said(&cluster, "/web"), "running");
+}
+
+#[test]
+fn what_is_there_and_does_not_serve_is_degraded() {
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.put(app("/web", 3)).unwrap();
+    cluster.settle();
+    cluster.see(cluster.wanted("/web")[0], running(Health::Unhealthy));
+    assert_eq!(said(&cluster, "/web"), "degraded 2 of 3");
+    cluster.see(cluster.wanted("/web")[0], running(Health::Healthy));
+    assert_eq!(said(&cluster, "/web"), "running");
+}
+
+#[test]
+fn what_waits_for_a_lost_node_is_lost() {
+    let mut cluster = Cluster::with_nodes(2);
+    let mut spec = app("/web", 2);
+    spec.policy.unreachable = Unreachable::Disabled;
+    cluster.put(spec).unwrap();
+    cluster.put(app("/other", 2)).unwrap();
+    cluster.settle();
+    cluster.ask(Command::Lose { node: NodeId::new("n2") }).unwrap();
+    let lost = cluster.state.time();
+    cluster.settle();
+    cluster.wait(60_000);
+    assert_eq!((said(&cluster, "/web"), said(&cluster, "/other")), ("lost node n2".to_owned(), "running".to_owned()));
+    assert!(of(&cluster, "/web").since <= lost);
+    cluster.register("n2", &[("rack", "b")]).unwrap();
+    assert_eq!(said(&cluster, "/web"), "running");
+}
+
+#[test]
+fn an_app_whose_turn_has_not_come_is_deploying() {
+    let mut cluster = Cluster::with_nodes(1);
+    let mut web = app("/web", 1);
+    web.policy.dependencies = vec![PathId::from(&id("/db"))];
+    let apps = vec![(app("/db", 1), Expect::Any), (web, Expect::Any)];
+    cluster.ask(Command::PutApps { apps, force: false }).unwrap();
+    assert_eq!(said(&cluster, "/web"), "deploying others come first");
+    cluster.ask(Command::RemoveApp { app: id("/web"), force: true }).unwrap();
+    cluster.settle();
+    assert_eq!(said(&cluster, "/db"), "running");
+}
+
+#[test]
+fn the_table_for_people_is_the_one_that_decides() {
+    let text = include_str!("../../../../../docs/status.md");
+    let rows: Vec<&str> = text.lines().filter(|it| it.starts_with("| `")).collect();
+    let rules = RULES.iter().map(|it| format!("| `{}` | {} |", it.word.name(), it.holds_while));
+    assert_eq!(rows, rules.collect::<Vec<_>>());
+    assert_eq!(RULES.map(|it| it.word), Word::ALL);
+}

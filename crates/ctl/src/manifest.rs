@@ -1,0 +1,7 @@
+//! App files, Compose files and project templates.
+
+pub(crate) mod appfile;
+pub(crate) mod compose;
+pub(crate) mod file;
+pub(crate) mod order;
+pub(crate) mod template;

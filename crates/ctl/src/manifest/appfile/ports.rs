@@ -1,0 +1,118 @@
+//! Warnings about ports on a named network, where a port is published on the node only if it has a `host`.
+
+use super::fault::Fault;
+use super::tree::{Field, Node};
+
+/// Whether an app with these fields, before its short forms are expanded, joins a named Docker network.
+pub(super) fn is_on_named_network(fields: &[Field]) -> bool {
+    let get = |name: &str| fields.iter().find(|it| it.name == name && !it.node.is_null()).map(|it| &it.node);
+    match (get("network"), get("networks").map(Node::to_json)) {
+        (Some(network), _) => !matches!(network.as_written(), Some("host" | "bridge")),
+        (None, Some(networks)) => {
+            networks[0].is_object() && networks[0]["mode"].as_str().is_none_or(|it| it == "container")
+        }
+        (None, None) => false,
+    }
+}
+
+/// A warning for each port of the short form that stays unpublished although the file does not ask for that.
+pub(super) fn unpublished(app: &Node) -> Vec<Fault> {
+    if !is_on_named_network(app.fields().unwrap_or_default()) {
+        return Vec::new();
+    }
+    let ports = app.get("ports").and_then(Node::fields).unwrap_or_default();
+    let sets_port_variable = app.get("env").and_then(|it| it.get("PORT")).is_some();
+    let warning = |(n, port): (usize, &Field)| {
+        if port.node.get("host").is_some_and(|it| !it.is_null()) {
+            return None;
+        }
+        let written = port.node.get("port").unwrap_or(&port.node).as_written().unwrap_or("0");
+        let (number, protocol) = written.split_once('/').map_or((written, None), |(it, rest)| (it, Some(rest)));
+        let (name, is_map) = (&port.name, port.node.fields().is_some());
+        let protocol = protocol.map(|it| format!(", protocol: \"{it}\"")).unwrap_or_default();
+        let publish = if is_map {
+            "add `host: 0` to it".to_owned()
+        } else {
+            format!("write `{name}: {{ port: {number}, host: 0{protocol} }}`")
+        };
+        // $PORT is the node's number of the first port once that port is published.
+        let variable = if n == 0 && number != "0" && !sets_port_variable {
+            format!(" (and set `PORT: {number}` in `env` if the app listens on $PORT)")
+        } else {
+            String::new()
+        };
+        let what =
+            format!("port `{name}` is not published on the node, so only containers on its network can reach it");
+        let hint = format!("to publish it, {publish}{variable}; to keep it internal, use `host: false`");
+        Some(Fault::new(port.at, what).hint(hint))
+    };
+    ports.iter().enumerate().filter_map(warning).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::manifest::appfile::{Wish, check, read, shorten};
+    use serde_json::{Value, json};
+
+    /// The warnings and the port mappings of an app with these fields.
+    fn read_app(fields: &str) -> (Vec<String>, Value) {
+        let (apps, faults) = read(&format!("apps: {{ web: {{ image: x, {fields} }} }}"), &Wish::default());
+        assert_eq!((faults, check(&apps[0])), (vec![], vec![]), "{fields}");
+        let warnings = apps[0].warnings.iter().map(|it| it.line("f")).collect();
+        (warnings, apps[0].definition.to_json()["container"]["portMappings"].clone())
+    }
+
+    #[test]
+    fn warns_only_about_ports_that_are_unpublished_by_default() {
+        for (fields, count) in [
+            ("network: shop, ports: { http: 8000, dns: 53/udp, admin: { port: 9000 } }", 3),
+            ("networks: [{ mode: container, name: shop }], ports: { http: 8000 }", 1),
+            ("networks: [{ name: shop }], ports: { http: 8000 }", 1),
+            ("network: shop, ports: { a: { port: 1, host: 0 }, b: { port: 2, host: 8080 } }", 0),
+            ("network: shop, container: { portMappings: [{ containerPort: 8000 }] }", 0),
+            ("network: bridge, ports: { http: 8000 }", 0),
+            ("network: host, ports: { http: 8000 }", 0),
+            ("ports: { http: 8000 }", 0),
+        ] {
+            assert_eq!(read_app(fields).0.len(), count, "{fields}");
+        }
+    }
+
+    #[test]
+    fn the_suggested_port_is_published_and_keeps_its_protocol() {
+        for (port, expect) in [
+            ("8000", json!({ "name": "p", "containerPort": 8000, "hostPort": 0 })),
+            ("\"53/udp,tcp\"", json!({ "name": "p", "containerPort": 53, "hostPort": 0, "protocol": "udp,tcp" })),
+        ] {
+            let (warnings, mappings) = read_app(&format!("network: shop, ports: {{ p: {port} }}"));
+            assert_eq!(mappings[0].get("hostPort"), None);
+            let fix = warnings[0].split("write `").nth(1).unwrap().split('`').next().unwrap();
+            assert_eq!(read_app(&format!("network: shop, ports: {{ {fix} }}")), (vec![], json!([expect])));
+        }
+    }
+
+    #[test]
+    fn host_false_silences_the_warning_and_changes_nothing() {
+        let (_, implicit) = read_app("network: shop, ports: { db: 5432 }");
+        assert_eq!(read_app("network: shop, ports: { db: { port: 5432, host: false } }"), (vec![], implicit));
+    }
+
+    #[test]
+    fn host_false_is_rejected_where_every_port_is_published() {
+        for network in ["bridge", "host"] {
+            let text = format!("id: web\nimage: x\nnetwork: {network}\nports: {{ db: {{ port: 1, host: false }} }}");
+            let (_, faults) = read(&text, &Wish::default());
+            assert!(faults[0].what.contains("needs a named network"), "{faults:?}");
+        }
+    }
+
+    #[test]
+    fn exported_apps_mark_internal_ports() {
+        let definition = json!({
+            "id": "/db", "networks": [{ "mode": "container", "name": "shop" }],
+            "container": { "docker": { "image": "x" }, "portMappings": [{ "name": "db", "containerPort": 5432 }] },
+        });
+        let short = shorten(definition.as_object().unwrap()).unwrap();
+        assert_eq!(short["ports"], json!({ "db": { "port": 5432, "host": false } }));
+    }
+}

@@ -1,0 +1,383 @@
+//! Files and what they stand for, as tables.
+
+use super::*;
+use serde_json::json;
+
+/// The definitions that a file stands for.
+fn apps(text: &str, wish: &Wish) -> Vec<Value> {
+    let (apps, faults) = read(text, wish);
+    assert_eq!(faults, [], "{text}");
+    apps.iter().map(|it| it.definition.to_json()).collect()
+}
+
+#[track_caller]
+fn check_app(fields: &str, expect: &Value) {
+    let indented = format!("    {}\n", fields.replace('\n', "\n    "));
+    let mut whole = json!({ "id": "/web" });
+    whole.as_object_mut().unwrap().extend(expect.as_object().unwrap().clone());
+    assert_eq!(apps(&format!("apps:\n  web:\n{indented}"), &Wish::default()), [whole], "{fields}");
+}
+
+/// Everything that is wrong with a file, a line each.
+fn faults(text: &str) -> Vec<String> {
+    let (apps, mut faults) = read(text, &Wish::default());
+    if faults.is_empty() {
+        faults = apps.iter().flat_map(check).collect();
+    }
+    faults.iter().map(|it| it.line("f")).collect()
+}
+
+#[test]
+fn short_forms_stand_for_fields_of_marathon() {
+    let docker = |image: &str| json!({ "docker": { "image": image }, "type": "DOCKER", "portMappings": [] });
+    let bridge = json!([{ "mode": "container/bridge" }]);
+    let on_bridge = |mut fields: Value| {
+        fields["networks"] = bridge.clone();
+        fields
+    };
+    check_app("image: web:2", &on_bridge(json!({ "container": docker("web:2") })));
+    check_app("{ cmd: serve, mem: 1.5GiB, disk: 64 }", &json!({ "cmd": "serve", "mem": 1536, "disk": 64 }));
+    check_app("run: exec serve --port $PORT0", &json!({ "cmd": "exec serve --port $PORT0" }));
+    check_app("run: [serve, --port, 8080]", &json!({ "args": ["serve", "--port", "8080"] }));
+    check_app(
+        "env: { NO: no, V: 1.10, N: 8080, T: true }\nlabels: { a: 1 }",
+        &json!({ "env": { "NO": "no", "V": "1.10", "N": "8080", "T": "true" }, "labels": { "a": "1" } }),
+    );
+    let mappings = json!([
+        { "name": "http", "containerPort": 8080 },
+        { "name": "dns", "containerPort": 53, "protocol": "udp" },
+        { "name": "admin", "containerPort": 9090, "hostPort": 31_500, "servicePort": 10_001, "labels": { "a": "b" } },
+    ]);
+    let ports =
+        "ports: { http: 8080, dns: 53/udp, admin: { port: 9090, host: 31500, service: 10001, labels: { a: b } } }";
+    check_app(ports, &on_bridge(json!({ "container": { "portMappings": mappings } })));
+    check_app(
+        "network: host\nports: { http: 8080 }",
+        &json!({
+            "networks": [{ "mode": "host" }], "portDefinitions": [{ "name": "http", "port": 8080 }], "requirePorts": true,
+        }),
+    );
+    check_app(
+        "image: x\nnetwork: backend",
+        &json!({ "container": docker("x"), "networks": [{ "mode": "container", "name": "backend" }] }),
+    );
+    check_app(
+        "container: { docker: { network: HOST } }\nimage: x",
+        &json!({ "container": { "docker": { "network": "HOST", "image": "x" }, "type": "DOCKER" } }),
+    );
+    check_app(
+        "restart: { backoff: 1s..5m, factor: 2 }",
+        &json!({ "backoffSeconds": 1, "maxLaunchDelaySeconds": 300, "backoffFactor": 2 }),
+    );
+    check_app("x-mine: { a: 1 }\nuser: null", &json!({}));
+    check_app(
+        "secrets: { db: { source: pay/db } }\nenv: { A: { secret: db } }\nvolumes: { db: { path: /run/db, secret: db } }",
+        &json!({
+            "secrets": { "db": { "source": "pay/db" } }, "env": { "A": { "secret": "db" } },
+            "container": { "volumes": [{ "containerPath": "/run/db", "secret": "db" }] },
+        }),
+    );
+}
+
+#[test]
+fn health_checks_are_short() {
+    let check = |health: &str, expect: Value| {
+        let text = format!("id: a\nports: {{ http: 80, admin: 90 }}\nhealth: {health}");
+        assert_eq!(apps(&text, &Wish::default())[0]["healthChecks"], expect, "{text}");
+    };
+    check("/ok", json!([{ "protocol": "HTTP", "path": "/ok" }]));
+    check(
+        "{ https: /ok, port: admin, every: 10s, timeout: 2s, grace: 1m, delay: 0, fails: 5 }",
+        json!([{
+            "protocol": "HTTPS", "path": "/ok", "portIndex": 1, "intervalSeconds": 10, "timeoutSeconds": 2,
+            "gracePeriodSeconds": 60, "delaySeconds": 0, "maxConsecutiveFailures": 5,
+        }]),
+    );
+    check("{ tcp: true }", json!([{ "protocol": "TCP" }]));
+    check(
+        "[{ tcp: admin }, { http: /, port: 80 }]",
+        json!([
+            { "protocol": "TCP", "portIndex": 1 }, { "protocol": "HTTP", "path": "/", "portIndex": 0 },
+        ]),
+    );
+    check("{ command: test -e /ok }", json!([{ "protocol": "COMMAND", "command": { "value": "test -e /ok" } }]));
+}
+
+#[test]
+fn places_updates_and_volumes_are_short() {
+    check_app(
+        "place: { spread: hostname, unique: [rack, zone], together: dc, only: { disk: ssd, gen: [g1, g.2] }, not: { rack: r2 }, max: { rack: 2 } }
+constraints: [[a, IS, b]]",
+        &json!({ "constraints": [
+            ["hostname", "GROUP_BY"], ["rack", "UNIQUE"], ["zone", "UNIQUE"], ["dc", "CLUSTER"], ["disk", "IS", "ssd"],
+            ["gen", "LIKE", r"g1|g\.2"], ["rack", "UNLIKE", "r2"], ["rack", "MAX_PER", "2"], ["a", "IS", "b"],
+        ] }),
+    );
+    check_app(
+        "instances: 4\nupdate: { minHealthy: 3, maxExtra: 25%, deadline: 10m, autoRollback: true, minLive: 0 }\nlabels: { a: b }",
+        &json!({
+            "instances": 4, "upgradeStrategy": { "minimumHealthCapacity": 0.75, "maximumOverCapacity": 0.25 },
+            "labels": {
+                "a": "b", "EKIDEN_DEPLOYMENT_DEADLINE": "600", "EKIDEN_DEPLOYMENT_ROLLBACK": "true", "EKIDEN_MIN_LIVE": "0",
+            },
+        }),
+    );
+    let external = json!({ "provider": "dvdi", "name": "shared", "options": { "dvdi/driver": "nfs" } });
+    check_app(
+        "volumes:
+  data: { path: /data, size: 10GiB }
+  conf: { path: /etc/web, from: /srv/web, readOnly: true }
+  shared: { path: /shared, driver: nfs }",
+        &json!({ "container": { "volumes": [
+            { "containerPath": "data", "mode": "RW", "persistent": { "size": 10240 } },
+            { "containerPath": "/data", "hostPath": "data", "mode": "RW" },
+            { "containerPath": "/etc/web", "hostPath": "/srv/web", "mode": "RO" },
+            { "containerPath": "/shared", "mode": "RW", "external": external },
+        ] } }),
+    );
+}
+
+#[test]
+fn a_file_has_defaults_a_project_and_environments() {
+    let text = "
+project: pay
+x-shared: &shared { TEAM: pay }
+defaults: { cmd: run, cpus: 1, env: { A: 1, B: 2 } }
+apps:
+  api: { env: { <<: *shared, B: null }, labels: {} }
+  db: { id: /other/db, cpus: 2 }
+environments:
+  staging:
+  production: { apps: { api: { instances: 6 }, db: null }, defaults: { cpus: 4 } }
+";
+    let wish = |name: Option<&str>| Wish { environment: name.map(str::to_owned), ..Wish::default() };
+    let api = json!({ "id": "/pay/api", "cmd": "run", "cpus": 1, "env": { "A": "1", "TEAM": "pay" }, "labels": {} });
+    let db = json!({ "id": "/other/db", "cmd": "run", "cpus": 2, "env": { "A": "1", "B": "2" } });
+    assert_eq!(apps(text, &wish(None)), [api.clone(), db.clone()]);
+    assert_eq!(apps(text, &wish(Some("staging"))), [api.clone(), db]);
+    let mut scaled = api;
+    (scaled["instances"], scaled["cpus"]) = (json!(6), json!(4));
+    assert_eq!(apps(text, &wish(Some("production"))), [scaled]);
+    let (_, faults) = read(text, &wish(Some("prodution")));
+    assert_eq!(faults[0].line("f"), "f:9:3: there is no environment `prodution`; did you mean `production`?");
+}
+
+#[test]
+fn an_image_can_come_from_elsewhere() {
+    let images = |images: &[(Option<&str>, &str)]| Wish {
+        images: images.iter().map(|it| (it.0.map(str::to_owned), it.1.to_owned())).collect(),
+        ..Wish::default()
+    };
+    let text = "apps: { a: { image: x }, b: { image: y } }";
+    let two = apps(text, &images(&[(Some("b"), "y:2"), (Some("/a"), "x:2")]));
+    assert_eq!([&two[0], &two[1]].map(|it| &it["container"]["docker"]["image"]), ["x:2", "y:2"]);
+    assert_eq!(apps("{\"id\": \"a\"}", &images(&[(None, "x")]))[0]["container"]["docker"]["image"], "x");
+    for (wish, expect) in [
+        (images(&[(None, "x")]), "f: the image x may be that of 2 apps; write `--image APP=x`; there are /a, /b"),
+        (
+            images(&[(Some("c"), "x")]),
+            "f: there is no app `c` for the image x; write `--image APP=x`; there are /a, /b",
+        ),
+    ] {
+        assert_eq!(read(text, &wish).1[0].line("f"), expect);
+    }
+}
+
+#[test]
+fn what_the_api_prints_is_a_file() {
+    let app =
+        json!({ "id": "/a", "cmd": "x", "version": "2026-11-21T05:19:52.000Z", "tasksRunning": 3, "deployments": [] });
+    let expect = json!({ "id": "/a", "cmd": "x" });
+    for printed in [json!({ "apps": [app] }), json!({ "app": app }), json!([app]), app] {
+        assert_eq!(apps(&printed.to_string(), &Wish::default()), std::slice::from_ref(&expect));
+    }
+}
+
+#[test]
+fn a_job_is_short_and_a_release_is_one_of_its_own() {
+    check_app("job: true", &json!({ "labels": { "EKIDEN_JOB": "true" } }));
+    check_app(
+        "job: { schedule: 30 3 * * *, zone: Europe/Berlin, attempts: 3, timeout: 2h }",
+        &json!({ "labels": {
+            "EKIDEN_SCHEDULE": "30 3 * * *", "EKIDEN_TIME_ZONE": "Europe/Berlin", "EKIDEN_ATTEMPTS": "3",
+            "EKIDEN_TIMEOUT": "7200", "EKIDEN_JOB": "true",
+        } }),
+    );
+    let text = "
+project: pay
+apps:
+  api:
+    image: api:1
+    instances: 3
+    run: serve
+    release: [./migrate, up]
+    ports: { http: 8080 }
+    health: /healthz
+    env: { DB: db }
+    labels: { team: pay }
+    volumes:
+      data: { path: /data, size: 1GiB }
+      conf: { path: /conf, from: /srv/conf, readOnly: true }
+    dependencies: [db]
+";
+    let wish = Wish { images: vec![(Some("api".to_owned()), "api:2".to_owned())], ..Wish::default() };
+    let (apps, faults) = read(text, &wish);
+    assert!(faults.is_empty(), "{faults:?}");
+    assert!(apps.iter().all(|it| check(it).is_empty()));
+    let [api, release] = &apps[..] else { panic!("{apps:?}") };
+    assert_eq!(api.definition.to_json()["dependencies"], json!(["db", "/pay/api-release"]));
+    assert_eq!(api.definition.to_json()["labels"], json!({ "team": "pay", "EKIDEN_RELEASE_EXEC": "./migrate up" }));
+    assert_eq!(
+        release.definition.to_json(),
+        json!({
+            "id": "/pay/api-release",
+            "args": ["up"],
+            "env": { "DB": "db" },
+            "dependencies": ["db"],
+            "networks": [{ "mode": "container/bridge" }],
+            "container": {
+                "type": "DOCKER",
+                "docker": { "image": "api:2", "parameters": [{ "key": "entrypoint", "value": "./migrate" }] },
+                "portMappings": [],
+                "volumes": [{ "containerPath": "/conf", "hostPath": "/srv/conf", "mode": "RO" }],
+            },
+            "labels": { "EKIDEN_JOB": "true" },
+        })
+    );
+}
+
+#[test]
+fn mistakes_are_told_where_they_stand_and_with_what_is_meant() {
+    for (text, expect) in [
+        ("apps:\n  web:\n    instnaces: 3\n", "f:3:5: unknown field `instnaces`; did you mean `instances`?"),
+        ("apps:\n  web:\n    health: { htpp: / }\n", "f:3:15: unknown field `htpp`; did you mean `http`?"),
+        ("app:\n  web: {}\nproject: a\n", "f:1:1: unknown field `app`; did you mean `apps`?"),
+        (
+            "apps: { web: { image: x, container: { docker: { image: y } } } }",
+            "f:1:16: `image` says the same as `container.docker.image`: leave one of them out",
+        ),
+        (
+            "apps: { web: { image: x, ports: [80] } }",
+            "f:1:33: ports have names beside `image`; write `ports: { http: 8080 }`",
+        ),
+        ("apps: { web: { image: x, mem: 512M } }", "f:1:31: `512M` may mean a thousand or 1024: write 512MiB"),
+        ("apps: { web: { image: x, env: { A: } } }", "f:1:33: `A` has no value; write \"\" for an empty one"),
+        (
+            "apps: { web: { image: x, ingress: { host: a } } }",
+            "f:1:26: there is no `ingress` here; give the labels that your load balancer reads, such as Traefik's, in `labels`",
+        ),
+        (
+            "use: { db: {} }\napps: { web: { image: x } }",
+            "f:1:1: there is no `use` here; write the service as an app of its own",
+        ),
+        ("id: /a\nuse: [db]\n", "f:2:1: there is no `use` here; write the service as an app of its own"),
+        (
+            "apps: { web: { image: x, preview: true } }",
+            "f:1:26: there is no `preview` here; `ekiden preview up` runs what a pull request changes beside what is there",
+        ),
+        (
+            "name: shop\nservices: { web: { image: x } }\n",
+            "f:1:1: this looks like a compose file; `ekiden init --from FILE` makes an app file of one",
+        ),
+        ("apps: { web: { image: x, place: { max: 2 } } }", "f:1:40: `max` is a map such as { rack: 2 }"),
+        (
+            "apps: { web: { image: x, restart: { backoff: 5m..1s } } }",
+            "f:1:46: `5m..1s` ends before it begins: write 1s..5m",
+        ),
+        (
+            "apps: { web: { image: x, health: { http: /, port: admin } } }",
+            "f:1:51: there is no port `admin`: `ports` has none",
+        ),
+        (
+            "apps: { web: { image: x, health: { every: 5s } } }",
+            "f:1:26: a health check asks by one of `http`, `https`, `tcp` and `command`; write `health: { http: /healthz }`",
+        ),
+        (
+            "apps: { web: { image: x, volumes: { a: { path: /a } } } }",
+            "f:1:37: `a` has one of `size`, `from`, `driver` and `secret`; `size` keeps a directory on the node, `from` mounts one of the node's, `driver` names a plugin of Docker, `secret` one of the app's `secrets`",
+        ),
+        (
+            "apps: [{ id: /a }]\nid: /b\n",
+            "f:1:1: this is a group, and not apps; `ekiden group update ID --file FILE` makes a group as its file says",
+        ),
+        ("project: a\n", "f:1:1: there are no apps; write `apps: { web: { image: nginx } }`"),
+        ("[]", "f:1:1: the list of apps is empty"),
+        (
+            "web",
+            "f:1:1: a file has apps; this is a text; an app looks like { id: /demo/web, image: nginx, instances: 3 }",
+        ),
+        (
+            "{\"cmd\": \"x\"}",
+            "f:1:1: the app has no id; an app looks like { id: /demo/web, image: nginx, instances: 3 }",
+        ),
+        ("[{\"id\": \"/a\", \"cmd\": \"x\"}, {\"id\": \"a/\"}]", "f:1:28: /a is there twice"),
+        // By a server's rules.
+        (
+            "apps: { web: { image: x, health: /healthz } }",
+            "f:1:34: /healthChecks(0)/portIndex: there is no such port: name one, as in `ports: { http: 8080 }`",
+        ),
+        ("apps:\n  web:\n    image: x\n    cpus: -1\n", "f:4:5: /cpus: must be"),
+        ("apps:\n  web:\n    image: x\n    instances: many\n", "f:4:5: /instances: a number is expected"),
+        ("apps:\n  web:\n    image: x\n    ports:\n      Http: 80\n", "f:5:7: /container/portMappings(0)/name: "),
+        (
+            "id: /a\ncmd: x\nfetch:\n  - uri: http://a/b\n    excutable: true\n",
+            "f:5:5: /fetch(0)/excutable: unknown field, it has no effect; did you mean 'executable'?",
+        ),
+        ("id: /A\ncmd: x\n", "f:1:1: /id: "),
+    ] {
+        let faults = faults(text);
+        assert!(faults.iter().any(|it| it.starts_with(expect)), "{text}\nexpected {expect}\nseen {faults:#?}");
+    }
+}
+
+#[test]
+fn every_example_of_the_documentation_is_valid() {
+    let docs = include_str!("../../../../../docs/app-file.md");
+    let examples: Vec<&str> = docs.split("```yaml\n").skip(1).filter_map(|it| it.split("```").next()).collect();
+    assert!(!examples.is_empty());
+    for it in examples {
+        assert_eq!(faults(it), [""; 0], "{it}");
+    }
+}
+
+/// A definition said in short forms, and read as a file, means the same.
+fn goes_and_comes(definition: &Value) {
+    let definition = definition.as_object().unwrap();
+    let Ok((meant, _)) = definition::check(definition) else { return };
+    let mut short = shorten(definition).unwrap();
+    let id = short.shift_remove("id").unwrap();
+    let file = to_yaml(&json!({ "apps": { id.as_str().unwrap(): short } }));
+    let (apps, faults) = read(&file, &Wish::default());
+    assert_eq!(faults, [], "{file}");
+    let again = apps[0].definition.to_json();
+    assert_eq!(definition::check(again.as_object().unwrap()).unwrap().0, meant, "{file}");
+}
+
+#[test]
+fn every_definition_of_the_tests_goes_into_short_forms_and_comes_back() {
+    let definitions = wire::testing::definitions();
+    assert!(definitions.len() > 500);
+    definitions.iter().for_each(goes_and_comes);
+}
+
+#[test]
+fn short_forms_are_short() {
+    let demo: Value = serde_json::from_str(include_str!("../../../../../deploy/demo/web.json")).unwrap();
+    let short = shorten(demo.as_object().unwrap()).unwrap();
+    let expect = "\
+apps:
+  /demo/web:
+    image: ekiden-demo:1
+    instances: 3
+    cpus: 0.1
+    mem: 32MiB
+    ports: {http: 8080}
+    health: {http: /health, every: 1s, timeout: 1s, grace: 10s}
+    env: {GREETING: hello from Ekiden}
+    labels: {team: demo}
+    update: {maxExtra: 34%}
+    taskKillGracePeriodSeconds: 5
+";
+    let file = json!({ "apps": { "/demo/web": short.into_iter().skip(1).collect::<serde_json::Map<_, _>>() } });
+    assert_eq!(to_yaml(&file), expect);
+}

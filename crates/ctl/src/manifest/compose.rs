@@ -1,0 +1,308 @@
+//! Compose files, and the app file that one becomes.
+//!
+//! | read | to learn |
+//! |---|---|
+//! | `yaml`, `scalar` | how the text becomes a tree |
+//! | `interpolate`, `dotenv`, `variables` | how `${NAME:-x}` is expanded, and how env files are read |
+//! | `environment`, `secrets` | which values become secrets |
+//! | `extend` | what a service has of the one that it extends |
+//! | `service` | what becomes of each key; the rest of them are in `process`, `network`, `mounts` and `deploy` |
+//! | `log` | how it is told |
+//! | `write` | the file, with a word where a person has something to decide |
+//!
+//! All of it is a function of the text: what stands in files beside it is asked for.
+
+mod budget;
+mod deploy;
+mod dotenv;
+mod environment;
+mod extend;
+mod forms;
+mod interpolate;
+mod log;
+mod mounts;
+mod network;
+mod process;
+mod scalar;
+mod secrets;
+mod service;
+mod variables;
+mod words;
+mod write;
+mod yaml;
+
+pub(crate) use log::{Fate, Remark};
+pub(crate) use secrets::{Secret, SecretSource};
+
+use crate::manifest::appfile::{self, Data, Fault, Field, Node, Place, Wish};
+use budget::Budget;
+use dotenv::EnvFiles;
+use interpolate::interpolate;
+use log::Log;
+use service::{App, Project};
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use variables::{Definitions, Lookup, Variable};
+use write::Written;
+
+/// What is around a compose file.
+pub(crate) struct Around<'a> {
+    /// What the file is called.
+    pub(crate) file: &'a str,
+    /// Its directory, in full.
+    pub(crate) dir: &'a Path,
+    /// What the project is called, if not as the file or the directory says.
+    pub(crate) name: Option<&'a str>,
+    /// Services of these profiles are wanted as well.
+    pub(crate) profiles: &'a [String],
+    /// Files to read instead of `.env`, each with its name for messages.
+    pub(crate) env_files: &'a [(String, PathBuf)],
+    /// Variables that become secrets whatever they look like.
+    pub(crate) secret_names: &'a [String],
+    /// The command that sets the project's secrets, for the comment at the top of the app file.
+    pub(crate) import_command: &'a str,
+    /// What the environment says; it counts more than `.env`.
+    pub(crate) var: &'a dyn Fn(&str) -> Option<String>,
+    /// Reads a file by its absolute path.
+    pub(crate) read: &'a dyn Fn(&Path) -> io::Result<Vec<u8>>,
+}
+
+/// What a compose file has become.
+#[derive(Debug)]
+pub(crate) struct Import {
+    /// The app file.
+    pub(crate) text: String,
+    /// The group that holds the apps and their secrets.
+    pub(crate) project: String,
+    /// How many apps are in it.
+    pub(crate) n_apps: usize,
+    /// What became of each key, in the order of the compose file.
+    pub(crate) remarks: Vec<Remark>,
+    /// Warnings about files other than the Compose file.
+    pub(crate) warnings: Vec<String>,
+    /// The variables whose values are in the app file in plain text and have no remark, by the file that defines them.
+    pub(crate) copied: BTreeMap<String, BTreeSet<String>>,
+    /// Required env files that do not exist.
+    pub(crate) missing_env_files: BTreeSet<String>,
+    /// The secrets that must be set before the first deployment.
+    pub(crate) secrets: Vec<Secret>,
+    /// What a cluster would refuse in the app file, by its lines.
+    pub(crate) faults: Vec<Fault>,
+}
+
+const PROJECT_NAME: &str = "COMPOSE_PROJECT_NAME";
+
+/// Makes an app file of a compose file.
+///
+/// # Errors
+/// What nobody can read.
+pub(crate) fn import(text: &str, around: &Around<'_>) -> Result<Import, Vec<Fault>> {
+    let (mut root, annotations) = yaml::parse(text).map_err(|fault| vec![fault])?;
+    let (mut log, budget) = (Log::default(), Budget::default());
+    let environment = |name: &str| {
+        let mut variable = Variable::new(name, &(around.var)(name)?, "the environment");
+        variable.is_sensitive |= around.secret_names.contains(&variable.name);
+        Some(variable)
+    };
+    let dotenv = read_dotenv(around, &environment, &budget, &mut log);
+    let dotenv = dotenv.map_err(|message| vec![Fault::new(Place::default(), message)])?;
+    let outer = |name: &str| environment(name).or_else(|| dotenv.get(name).cloned());
+    if let Some(files) = outer("COMPOSE_FILE").filter(|it| it.value != around.file) {
+        log.warnings.insert(format!("COMPOSE_FILE in {} is ignored: only {} is read", files.origin, around.file));
+    }
+    let given_name = project_name(&root, around, &outer, &budget);
+    let own_name = given_name.to_lowercase().replace(|it: char| !it.is_ascii_alphanumeric() && !"_-".contains(it), "");
+    let own_name = own_name.trim_start_matches(['_', '-']);
+    let get = |name: &str| if name == PROJECT_NAME { Some(Variable::new(name, own_name, "")) } else { outer(name) };
+
+    let mut used = BTreeMap::new();
+    fill(&mut root, &get, &budget, &mut used, &mut log).map_err(|fault| vec![fault])?;
+    let services = root.get("services").and_then(Node::fields).unwrap_or_default();
+    if services.is_empty() {
+        let hint = "a compose file has `services: { web: { image: nginx } }`";
+        return Err(vec![Fault::new(root.at, "there are no services").hint(hint)]);
+    }
+    top(&root, &mut log);
+
+    let resolver =
+        extend::Resolver { services: forms::index(root.get("services")), annotations: &annotations, budget: &budget };
+    let resolved = services.iter().map(|it| Ok((it, resolver.resolve(it, &mut log)?)));
+    let mut wanted: Vec<(&Field, Node)> = resolved.collect::<Result<_, Fault>>().map_err(|fault| vec![fault])?;
+    let jobs = jobs(&wanted);
+    let mut left = Vec::new();
+    let from_variable = get("COMPOSE_PROFILES").map(|it| it.value).unwrap_or_default();
+    let profiles = around.profiles.iter().map(String::as_str).chain(from_variable.split(',').map(str::trim)).collect();
+    wanted.retain(|it| is_wanted(it, &profiles, &mut log, &mut left));
+    let project = Project {
+        name: Some(forms::name(&given_name)).filter(|it| !it.is_empty()).unwrap_or_else(|| "app".to_owned()),
+        own_name,
+        around,
+        annotations: &annotations,
+        declared: ["volumes", "secrets", "configs"].map(|kind| (kind, forms::index(root.get(kind)))).into(),
+        volume_users: mounts::volume_users(&wanted),
+        services: wanted.iter().map(|it| it.0.name.as_str()).collect(),
+        jobs,
+        used: &used,
+        get: &get,
+        budget: &budget,
+        secrets: RefCell::default(),
+    };
+    let mut apps = Vec::new();
+    for (service, node) in &wanted {
+        let App { fields, words, .. } = App::read(service, node, &project, &mut log);
+        if !log.faults.is_empty() {
+            return Err(log.faults);
+        }
+        apps.push(Written { name: forms::name(&service.name), fields, words });
+    }
+    let secrets = project.secrets.take().into_list();
+    let import_command = (!secrets.is_empty()).then_some(around.import_command);
+    let text = write::write(around.file, &project.name, &apps, import_command, &left);
+    let (read, mut faults) = appfile::read(&text, &Wish::default());
+    faults.extend(read.iter().flat_map(appfile::check));
+    Ok(Import {
+        text,
+        project: project.name.clone(),
+        n_apps: apps.len(),
+        remarks: log.remarks(&root),
+        warnings: log.warnings.into_iter().collect(),
+        copied: log.copied,
+        missing_env_files: log.missing_env_files,
+        secrets,
+        faults,
+    })
+}
+
+/// Reads the files that the user named, or else `.env` if it exists.
+fn read_dotenv(
+    around: &Around<'_>,
+    environment: Lookup<'_>,
+    budget: &Budget,
+    log: &mut Log,
+) -> Result<Definitions<Variable>, String> {
+    let default = [(Path::new(around.file).with_file_name(".env").display().to_string(), around.dir.join(".env"))];
+    let is_default = around.env_files.is_empty();
+    let mut files = EnvFiles::new(environment, around.secret_names, budget);
+    for (name, path) in if is_default { &default[..] } else { around.env_files } {
+        match (around.read)(path) {
+            Ok(bytes) => files.read(name, &bytes, false)?,
+            // Python's virtual environments are often directories named `.env`.
+            Err(err) if is_default && matches!(err.kind(), ErrorKind::NotFound | ErrorKind::IsADirectory) => {}
+            Err(err) => return Err(format!("cannot read {name}: {err}")),
+        }
+    }
+    log.warnings.extend(files.warnings);
+    Ok(files.variables)
+}
+
+/// The first of `--name`, `COMPOSE_PROJECT_NAME`, the file's `name` and the directory's name.
+fn project_name(root: &Node, around: &Around<'_>, get: Lookup<'_>, budget: &Budget) -> String {
+    // An error in `name` is reported when the whole file is interpolated.
+    let in_file = root.get("name").and_then(Node::as_written).and_then(|it| interpolate(it, get, budget).ok());
+    let names = [
+        around.name.map(str::to_owned),
+        get(PROJECT_NAME).map(|it| it.value),
+        in_file.map(|it| it.text),
+        mounts::plain(around.dir).file_name().map(|it| it.to_string_lossy().into_owned()),
+    ];
+    names.into_iter().flatten().find(|it| !it.is_empty()).unwrap_or_default()
+}
+
+/// Puts variables into all texts, and notes whose values are where.
+fn fill(
+    node: &mut Node,
+    get: Lookup<'_>,
+    budget: &Budget,
+    used: &mut BTreeMap<Place, Vec<Variable>>,
+    log: &mut Log,
+) -> Result<(), Fault> {
+    let at = node.at;
+    match &mut node.data {
+        Data::Text(text) if text.contains('$') => {
+            let result = interpolate(text, get, budget).map_err(|message| Fault::new(at, message))?;
+            for name in &result.unset {
+                log.differs(at, format!("`{name}` is set nowhere, so nothing stands in its place"));
+            }
+            *text = result.text;
+            used.insert(at, result.used);
+            Ok(())
+        }
+        Data::List(items) => items.iter_mut().try_for_each(|it| fill(it, get, budget, used, log)),
+        Data::Map(fields) => fields.iter_mut().try_for_each(|it| fill(&mut it.node, get, budget, used, log)),
+        _ => Ok(()),
+    }
+}
+
+/// What stands beside the services.
+fn top(root: &Node, log: &mut Log) {
+    for key in root.fields().unwrap_or_default() {
+        let inside = || key.node.fields().unwrap_or_default().iter();
+        match key.name.as_str() {
+            name if name.starts_with("x-") => {}
+            "include" => log.left(key.at, "`docker compose config` writes all files in one, to be taken over"),
+            "models" => log.left(key.at, "run the model as an app of its own, and give its address in `env`"),
+            "name" | "services" | "version" | "secrets" | "configs" => log.taken(key),
+            "networks" => {
+                log.taken(key);
+                for it in inside().filter(|it| it.node.fields().is_some_and(|it| !it.is_empty())) {
+                    let what = "Ekiden makes one network for all, a bridge: one that Docker has already is taken as it is, by \
+                                its name in `network`";
+                    log.differs(it.at, what);
+                }
+            }
+            "volumes" => {
+                log.taken(key);
+                for it in inside().flat_map(|it| it.node.fields().unwrap_or_default()) {
+                    match it.name.as_str() {
+                        "driver" => log.taken(it),
+                        "driver_opts" => {
+                            log.left(it.at, "make the volume before, by `docker volume create`, on each node");
+                        }
+                        _ => log.differs(it.at, "the volume begins empty: copy what the one in Docker has"),
+                    }
+                }
+            }
+            _ => log.left(key.at, "Compose knows no such key"),
+        }
+    }
+}
+
+/// The services that run once and exit: others wait for them to complete, or their `deploy.mode` says so.
+fn jobs(services: &[(&Field, Node)]) -> BTreeSet<String> {
+    let mut jobs = BTreeSet::new();
+    for (service, node) in services {
+        let mode = node.get("deploy").and_then(|it| it.get("mode")).and_then(Node::as_written).unwrap_or_default();
+        jobs.extend(mode.ends_with("-job").then(|| service.name.clone()));
+        for dependency in node.get("depends_on").and_then(Node::fields).unwrap_or_default() {
+            if dependency.node.get("condition").and_then(Node::as_written) == Some("service_completed_successfully") {
+                jobs.insert(dependency.name.clone());
+            }
+        }
+    }
+    jobs
+}
+
+/// Whether a service becomes an app; if not, it is said why.
+fn is_wanted((service, node): &(&Field, Node), chosen: &BTreeSet<&str>, log: &mut Log, left: &mut Vec<String>) -> bool {
+    let profiles: BTreeSet<String> = node.get("profiles").map(forms::texts).unwrap_or_default().into_iter().collect();
+    let chosen = |it: &str| chosen.contains(it);
+    let why = if node.fields().is_none() {
+        "a service is a map of its keys".to_owned()
+    } else if !profiles.is_empty() && !chosen("*") && !profiles.iter().any(|it| chosen(it)) {
+        let names: Vec<&str> = profiles.iter().map(String::as_str).collect();
+        let first = crate::text::shell_word(names[0]);
+        format!("it is in the profile {}: `--profile {first}` takes it over", names.join(" or "))
+    } else {
+        return true;
+    };
+    left.push(format!("`{}` is left out: {why}.", service.name));
+    log.left(service.at, why);
+    false
+}
+
+#[cfg(test)]
+mod differential_tests;
+#[cfg(test)]
+mod tests;

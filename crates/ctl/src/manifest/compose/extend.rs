@@ -1,0 +1,126 @@
+//! What a service has of the one that it extends.
+
+use super::budget::Budget;
+use super::forms::{items, pairs};
+use super::log::Log;
+use super::variables::Definitions;
+use super::yaml::Annotations;
+use crate::manifest::appfile::{Data, Fault, Field, Node};
+use crate::text::input::{self, MAX_DEPTH};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What takes the place of what was there.
+const WHOLE: [&str; 3] = ["command", "entrypoint", "test"];
+
+/// What is a list or a map, and is merged by its names.
+const NAMED: [&str; 7] = ["annotations", "depends_on", "environment", "labels", "networks", "sysctls", "ulimits"];
+
+/// What is a text or a list, and is added to.
+const LISTED: [&str; 5] = ["dns", "dns_search", "env_file", "profiles", "tmpfs"];
+
+/// Resolves `extends` among the services of one file.
+pub(super) struct Resolver<'a> {
+    pub(super) services: BTreeMap<&'a str, &'a Node>,
+    pub(super) annotations: &'a Annotations,
+    pub(super) budget: &'a Budget,
+}
+
+impl Resolver<'_> {
+    /// A service with everything that it inherits.
+    pub(super) fn resolve(&self, service: &Field, log: &mut Log) -> Result<Node, Fault> {
+        let mut chain = vec![(service.name.as_str(), &service.node)];
+        let mut current = &service.node;
+        while let Some(extends) = current.fields().unwrap_or_default().iter().find(|it| it.name == "extends") {
+            if extends.node.get("file").is_some() {
+                log.left(
+                    extends.at,
+                    "it is in another file: `docker compose config` writes all in one, to be taken over",
+                );
+                break;
+            }
+            let name = extends.node.get("service").unwrap_or(&extends.node).as_written().unwrap_or_default();
+            let Some(base) = self.services.get(name).filter(|_| chain.iter().all(|it| it.0 != name)) else {
+                log.left(extends.at, "there is no such service, or it extends this one");
+                break;
+            };
+            if chain.len() > MAX_DEPTH {
+                return Err(Fault::new(extends.at, input::too_deep("`extends` references")));
+            }
+            self.budget.spend_on_copy(base).map_err(|message| Fault::new(extends.at, message))?;
+            log.taken(extends);
+            chain.push((name, base));
+            current = base;
+        }
+        let mut whole = Node::new(service.node.at, Data::Null);
+        for (_, node) in chain.into_iter().rev() {
+            whole = self.merge("", whole, node.clone());
+            self.remove_resets(&mut whole);
+        }
+        if let Data::Map(fields) = &mut whole.data {
+            fields.retain(|it| it.name != "extends");
+        }
+        Ok(whole)
+    }
+
+    fn remove_resets(&self, node: &mut Node) {
+        if let Data::Map(fields) = &mut node.data {
+            fields.retain(|it| !self.annotations.resets.contains(&it.at));
+            for field in fields {
+                self.remove_resets(&mut field.node);
+            }
+        }
+    }
+
+    /// Lays `over` on `base` by Compose's rule for the key `name`.
+    fn merge(&self, name: &str, base: Node, over: Node) -> Node {
+        let at = over.at;
+        let is_other_driver = || base.get("driver").zip(over.get("driver")).is_some_and(|(a, b)| a.data != b.data);
+        if WHOLE.contains(&name) || base.is_null() || (name == "logging" && is_other_driver()) {
+            return over;
+        }
+        let (base, over) = match name {
+            _ if over.is_null() => return base,
+            "extra_hosts" => (Data::List(super::forms::hosts(&base)), Data::List(super::forms::hosts(&over))),
+            _ if NAMED.contains(&name) => (Data::Map(pairs(&base)), Data::Map(pairs(&over))),
+            _ if LISTED.contains(&name) => (Data::List(items(&base)), Data::List(items(&over))),
+            _ => (base.data, over.data),
+        };
+        let data = match (base, over) {
+            (Data::Map(base), Data::Map(over)) => Data::Map(self.merge_fields(name, base, over)),
+            (Data::List(mut base), Data::List(over)) => {
+                let replaced: BTreeSet<String> = over.iter().map(|it| identity(name, it)).collect();
+                base.retain(|it| !replaced.contains(&identity(name, it)));
+                base.extend(over);
+                Data::List(base)
+            }
+            (_, over) => over,
+        };
+        Node::new(at, data)
+    }
+
+    fn merge_fields(&self, parent: &str, base: Vec<Field>, over: Vec<Field>) -> Vec<Field> {
+        let is_flat = matches!(parent, "environment" | "labels" | "sysctls" | "ulimits" | "options");
+        let mut fields = Definitions::new();
+        for field in base {
+            fields.set(&field.name.clone(), field);
+        }
+        for mut field in over {
+            let is_replaced = is_flat || self.annotations.overrides.contains(&field.at);
+            if let Some(inherited) = fields.get(&field.name).filter(|_| !is_replaced) {
+                field.node = self.merge(&field.name, inherited.node.clone(), field.node);
+            }
+            fields.set(&field.name.clone(), field);
+        }
+        fields.into_entries()
+    }
+}
+
+/// What makes two entries of a list the same: the target of a mount, otherwise the whole entry.
+fn identity(name: &str, entry: &Node) -> String {
+    let target = entry.get("target").or_else(|| entry.get("source")).unwrap_or(entry).as_written();
+    match (name, target) {
+        ("volumes", Some(text)) => text.split(':').nth(1).unwrap_or(text).to_owned(),
+        ("secrets" | "configs", Some(text)) => text.to_owned(),
+        _ => entry.to_json().to_string(),
+    }
+}

@@ -1,0 +1,100 @@
+//! What becomes of each key of a compose file: nothing is dropped in silence.
+
+use super::forms::list;
+use super::variables::Variable;
+use crate::manifest::appfile::{Fault, Field, Node, Place};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What became of a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Fate {
+    /// The app file says the same.
+    Taken,
+    /// It is taken over, and is not quite the same here.
+    Differs,
+    /// The app file says nothing of it.
+    Left,
+}
+
+/// What is to be said of a key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Remark {
+    pub(crate) at: Place,
+    /// The way to it, such as `services.web.privileged`.
+    pub(crate) key: String,
+    pub(crate) fate: Fate,
+    /// What is different, or what to do instead; nothing where it is taken over.
+    pub(crate) what: String,
+}
+
+/// All that was remarked so far.
+#[derive(Debug, Default)]
+pub(super) struct Log {
+    /// A set, because several services can share a key through an anchor.
+    remarks: BTreeSet<(Place, Fate, String)>,
+    /// Errors that stop the import.
+    pub(super) faults: Vec<Fault>,
+    pub(super) warnings: BTreeSet<String>,
+    pub(super) copied: BTreeMap<String, BTreeSet<String>>,
+    pub(super) missing_env_files: BTreeSet<String>,
+}
+
+impl Log {
+    /// The same is there.
+    pub(super) fn taken(&mut self, key: &Field) {
+        self.add(key.at, Fate::Taken, "");
+    }
+
+    /// It is there, but.
+    pub(super) fn differs(&mut self, at: Place, what: impl Into<String>) {
+        self.add(at, Fate::Differs, what);
+    }
+
+    /// It is not there; this does instead.
+    pub(super) fn left(&mut self, at: Place, instead: impl Into<String>) {
+        self.add(at, Fate::Left, instead);
+    }
+
+    /// Records that the value of an outside variable is in the app file.
+    pub(super) fn copied(&mut self, variable: &Variable) {
+        if !variable.origin.is_empty() {
+            self.copied.entry(variable.origin.to_string()).or_default().insert(variable.name.clone());
+        }
+    }
+
+    fn add(&mut self, at: Place, fate: Fate, what: impl Into<String>) {
+        self.remarks.insert((at, fate, what.into()));
+    }
+
+    /// Everything in the order of the file, each with the way to its key. Of a key of which there is more to say it is not
+    /// said that it was taken over.
+    pub(super) fn remarks(&self, root: &Node) -> Vec<Remark> {
+        let has_more: BTreeSet<Place> = self.remarks.iter().filter(|it| it.1 != Fate::Taken).map(|it| it.0).collect();
+        let mut paths = self.remarks.iter().map(|it| (it.0, String::new())).collect();
+        find_paths(root, &mut String::new(), &mut paths);
+        let shown = self.remarks.iter().filter(|it| it.1 != Fate::Taken || !has_more.contains(&it.0));
+        shown
+            .map(|(at, fate, what)| Remark { at: *at, key: paths[at].clone(), fate: *fate, what: what.clone() })
+            .collect()
+    }
+}
+
+/// Fills in the first path that leads to each of the given positions.
+fn find_paths(node: &Node, path: &mut String, paths: &mut BTreeMap<Place, String>) {
+    /// Keeps a very long key from being repeated in every remark below it.
+    const SHOWN: usize = 100;
+    let fields =
+        node.fields().unwrap_or_default().iter().map(|it| (crate::text::cut(&it.name, SHOWN), it.at, &it.node));
+    let items = list(node).iter().enumerate().map(|(index, it)| (index.to_string(), it.at, it));
+    let length = path.len();
+    for (name, at, child) in fields.chain(items) {
+        path.extend([if length == 0 { "" } else { "." }, &name]);
+        for at in [at, child.at] {
+            if let Some(found) = paths.get_mut(&at).filter(|it| it.is_empty()) {
+                found.clone_from(path);
+            }
+        }
+        find_paths(child, path, paths);
+        path.truncate(length);
+    }
+}

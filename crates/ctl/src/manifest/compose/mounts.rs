@@ -1,0 +1,233 @@
+//! What is mounted: volumes, directories of the machine, and files that a compose file calls secrets and configs.
+
+use super::forms::{is_true, items, list, name};
+use super::secrets::SecretSource;
+use super::service::App;
+use super::variables::Definitions;
+use crate::manifest::appfile::{Field, Node, Place};
+use serde_json::{Map, Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Component, Path, PathBuf};
+
+/// Who has it has the machine.
+pub(super) const SOCKET: &str = "who has the socket of Docker has the whole machine: run such a program beside Ekiden, which \
+                                 shows containers by itself (`ekiden status`, `ekiden logs`)";
+
+/// One mount, whichever form it has.
+struct Mount {
+    at: Place,
+    kind: String,
+    source: Option<String>,
+    target: String,
+    read_only: bool,
+}
+
+impl App<'_> {
+    /// Volumes by name, directories of the machine by their paths.
+    pub(super) fn volumes(&mut self, node: &Node) {
+        // The last mount of a path replaces earlier ones.
+        let mut mounts = Definitions::new();
+        for it in items(node) {
+            match self.mount(&it) {
+                Some(mount) => mounts.set(&plain(Path::new(&mount.target)).to_string_lossy(), (mount, it)),
+                None => self.not_understood(&Field { name: "volumes".to_owned(), at: it.at, node: it }),
+            }
+        }
+        for (mount, it) in mounts.into_entries() {
+            match (mount.kind.as_str(), &mount.source) {
+                ("volume", Some(source)) => self.volume(&mount, source),
+                ("volume", None) => {
+                    let what = format!(
+                        "{} has no name, so it goes with its container, as all that is written there",
+                        mount.target
+                    );
+                    self.log.differs(mount.at, what);
+                }
+                ("bind", Some(source)) => self.directory(&mount, source),
+                ("tmpfs", _) => self.parameters.push(("tmpfs", mount.target)),
+                (kind, _) => {
+                    let key = Field { name: "volumes".to_owned(), at: mount.at, node: it.clone() };
+                    let what =
+                        format!("nothing of the kind `{kind}` can be mounted: put {} into the image", mount.target);
+                    self.left(&key, what);
+                }
+            }
+        }
+    }
+
+    fn mount(&mut self, node: &Node) -> Option<Mount> {
+        let at = node.at;
+        if let Some(fields) = node.fields() {
+            let of = |name| node.get(name).and_then(Node::as_written).map(str::to_owned);
+            for it in fields {
+                match it.name.as_str() {
+                    "type" | "source" | "target" | "read_only" | "consistency" => {}
+                    name if name.starts_with("x-") => {}
+                    "bind" | "volume" | "tmpfs" => {
+                        for it in it.node.fields().unwrap_or_default() {
+                            match it.name.as_str() {
+                                "create_host_path" | "nocopy" | "labels" | "recursive" => {
+                                    self.log.differs(it.at, "Ekiden mounts what is there, and copies nothing into it");
+                                }
+                                _ => self.left(it, "a volume is mounted whole, and for its container alone"),
+                            }
+                        }
+                    }
+                    _ => self.not_understood(it),
+                }
+            }
+            let read_only = node.get("read_only").is_some_and(is_true);
+            return Some(Mount { at, kind: of("type")?, source: of("source"), target: of("target")?, read_only });
+        }
+        let text = node.as_written()?;
+        if text.get(1..).is_some_and(|it| it.starts_with(":\\")) || text.matches(':').count() > 2 {
+            // A Windows path, which no node has.
+            return None;
+        }
+        let mut parts = text.split(':');
+        let (first, target, mode) = (parts.next()?, parts.next(), parts.next().unwrap_or_default());
+        let Some(target) = target else {
+            return Some(Mount {
+                at,
+                kind: "volume".to_owned(),
+                source: None,
+                target: first.to_owned(),
+                read_only: false,
+            });
+        };
+        let kind = if first.starts_with(['.', '/', '~']) { "bind" } else { "volume" };
+        let read_only = mode.rsplit(',').find(|it| matches!(*it, "ro" | "rw")) == Some("ro");
+        for option in
+            mode.split(',').filter(|it| !matches!(*it, "" | "ro" | "rw" | "cached" | "consistent" | "delegated"))
+        {
+            self.log.differs(at, format!("the mount option `{option}` is not kept"));
+        }
+        Some(Mount { at, kind: kind.to_owned(), source: Some(first.to_owned()), target: target.to_owned(), read_only })
+    }
+
+    /// A volume that the file names: a directory on the node, or one of a driver.
+    fn volume(&mut self, mount: &Mount, source: &str) {
+        let declared = self.project.declared["volumes"].get(source);
+        let driver = declared.and_then(|it| it.get("driver")).and_then(Node::as_written).filter(|it| *it != "local");
+        let mut volume = json!({ "path": mount.target });
+        if let Some(driver) = driver {
+            volume["driver"] = driver.into();
+        } else {
+            volume["size"] = "1GiB".into();
+            let others = self.sharing(source);
+            let what = if others.is_empty() {
+                format!(
+                    "`{source}` begins empty on one node, to which the app then belongs, and its size is booked there"
+                )
+            } else {
+                format!(
+                    "`{source}` is a directory of this app alone, while {} had it too: to share it, name a plugin of Docker as \
+                     `driver` in the place of `size`",
+                    others.join(", ")
+                )
+            };
+            self.ask(mount.at, "volumes", what);
+        }
+        self.add_volume(&name(source), volume, mount.read_only);
+    }
+
+    /// The first few other services that mount a volume.
+    fn sharing(&self, source: &str) -> Vec<String> {
+        const SHOWN: usize = 5;
+        let Some(users) = self.project.volume_users.get(source) else { return Vec::new() };
+        let others = users.iter().filter(|it| **it != self.service).take(SHOWN).map(|it| format!("`{it}`"));
+        let more = users.len().saturating_sub(SHOWN + 1);
+        others.chain((more > 0).then(|| format!("{more} more"))).collect()
+    }
+
+    /// A directory or file of the machine.
+    fn directory(&mut self, mount: &Mount, source: &str) {
+        if source.ends_with("/docker.sock") {
+            let key = Field { name: source.to_owned(), at: mount.at, node: Node::text(mount.at, source) };
+            return self.left(&key, SOCKET);
+        }
+        let path = self.project.path(source);
+        let what = format!(
+            "{} is mounted from the node's own {}, which has to be there, and allowed: `ekiden dev --volumes-allowed`, \
+             `volumes_allowed` in agent.toml. What is part of the program belongs into its image, and a file of settings can be a \
+             secret",
+            mount.target,
+            path.display()
+        );
+        self.ask(mount.at, "volumes", what);
+        let last = mount.target.rsplit('/').find(|it| !it.is_empty()).unwrap_or("root");
+        let volume = json!({ "path": mount.target, "from": path.display().to_string() });
+        self.add_volume(&name(last), volume, mount.read_only);
+    }
+
+    fn add_volume(&mut self, name: &str, mut volume: Value, read_only: bool) {
+        if read_only {
+            volume["readOnly"] = true.into();
+        }
+        let volumes = self.fields.entry("volumes").or_insert_with(|| Value::Object(Map::new()));
+        // Two of one name are told apart by their number.
+        let n = volumes.as_object().map_or(0, Map::len);
+        let name = if volumes.get(name).is_some() { format!("{name}-{}", n + 1) } else { name.to_owned() };
+        volumes[name] = volume;
+    }
+
+    /// What is called `secrets` or `configs`: files that the cluster keeps, and gives to who names them.
+    pub(super) fn files(&mut self, key: &Field) {
+        for it in items(&key.node) {
+            let source = it.get("source").unwrap_or(&it).as_written().unwrap_or_default().to_owned();
+            let declared = self.project.declared[key.name.as_str()].get(source.as_str()).copied();
+            let Some(declared) = declared else {
+                let what = format!("`{source}` is declared nowhere in the file");
+                self.left(&Field { name: key.name.clone(), at: it.at, node: it }, what);
+                continue;
+            };
+            let of = |name| declared.get(name).and_then(Node::as_written);
+            let value = match (of("file"), of("environment"), of("content")) {
+                (Some(file), ..) => SecretSource::File(self.project.path(file)),
+                (_, Some(variable), _) => (self.project.get)(variable).map_or_else(
+                    || SecretSource::UnsetVariable(variable.to_owned()),
+                    |it| SecretSource::Text(it.value),
+                ),
+                (.., Some(content)) => SecretSource::Text(content.to_owned()),
+                _ => SecretSource::External(source.clone()),
+            };
+            let secret = self.secret(&source, value, format!("{}.{source}", key.name));
+            for it in it.fields().unwrap_or_default() {
+                if matches!(it.name.as_str(), "uid" | "gid" | "mode") {
+                    self.log.differs(it.at, "only the user can read it as whom the container runs");
+                }
+            }
+            let root = if key.name == "secrets" { "/run/secrets/" } else { "/" };
+            let target = it.get("target").and_then(Node::as_written).unwrap_or(&source);
+            let path = if target.starts_with('/') { target.to_owned() } else { format!("{root}{target}") };
+            self.add_volume(&secret, json!({ "path": path, "secret": secret }), false);
+        }
+    }
+}
+
+/// The services that mount each named volume.
+pub(super) fn volume_users<'a>(services: &[(&'a Field, Node)]) -> BTreeMap<String, BTreeSet<&'a str>> {
+    let mut users: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
+    for (service, node) in services {
+        for mount in node.get("volumes").map(list).unwrap_or_default() {
+            if let Some(source) = mount.get("source").unwrap_or(mount).as_written().and_then(|it| it.split(':').next())
+            {
+                users.entry(source.to_owned()).or_default().insert(&service.name);
+            }
+        }
+    }
+    users
+}
+
+/// A path without `.` and `..`, by its text alone.
+pub(super) fn plain(path: &Path) -> PathBuf {
+    let mut plain = PathBuf::new();
+    for it in path.components() {
+        match it {
+            Component::CurDir => {}
+            Component::ParentDir => drop(plain.pop()),
+            it => plain.push(it),
+        }
+    }
+    plain
+}

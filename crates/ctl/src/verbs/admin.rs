@@ -1,0 +1,10 @@
+//! Commands that administer nodes and servers.
+
+pub(crate) mod breaker;
+pub(crate) mod leader;
+pub(crate) mod member;
+pub(crate) mod migrate;
+pub(crate) mod node;
+pub(crate) mod orphan;
+pub(crate) mod rebalance;
+pub(crate) mod snapshot;

@@ -1,0 +1,69 @@
+//! Definitions as files: one for each app, in short forms.
+
+use super::marathon::Service;
+use crate::client::session::Session;
+use crate::error::{Error, Kind, Result};
+use crate::manifest::appfile;
+use crate::manifest::file;
+use crate::output::table::Tone;
+use crate::text;
+use crate::verbs::deploying::convert;
+use serde_json::Value;
+use std::path::{Component, Path, PathBuf};
+
+/// Writes them below a directory that has nothing yet. What is not taken stands there in Marathon's words, to be mended.
+pub(super) fn write(session: &mut Session<'_>, dir: &str, services: &[Service]) -> Result<()> {
+    let root = session.path(dir);
+    let failed = |err: std::io::Error| Error::new(Kind::Unexpected, format!("cannot write to {dir}: {err}"));
+    std::fs::create_dir_all(&root).map_err(failed)?;
+    if std::fs::read_dir(&root).map_err(failed)?.next().is_some() {
+        let err = Error::new(Kind::Locked, format!("{dir} is not empty: nothing was written"));
+        return Err(err.hint("name a new directory"));
+    }
+    for it in services {
+        let (ending, text) = content(it);
+        let path = root.join(name(&it.id, ending)?);
+        std::fs::create_dir_all(path.parent().unwrap_or(&root)).map_err(failed)?;
+        file::write(&path, &text)?;
+        for why in &it.why {
+            session.note_toned("not taken: ", Tone::Bad, &format!("{}{}: {why}", it.id, ending));
+        }
+        for void in &it.void {
+            session.note_toned("warning: ", Tone::Busy, &format!("{}: {void}", it.id));
+        }
+    }
+    session.note(&format!("{} written to {dir}", text::count(services.len(), "file")));
+    Ok(())
+}
+
+fn content(it: &Service) -> (&'static str, String) {
+    let short = if it.is_pod || !it.why.is_empty() { None } else { appfile::shorten(&it.definition).ok() };
+    let Some(short) = short else {
+        let json = Value::Object(it.definition.clone());
+        return (if it.is_pod { ".pod.json" } else { ".json" }, format!("{json:#}\n"));
+    };
+    (".yaml", appfile::to_yaml(&convert::native(vec![(it.id.clone(), short)])))
+}
+
+/// `pay/api.yaml`. The id is somebody else's word: it leads out of no directory.
+fn name(id: &str, ending: &str) -> Result<PathBuf> {
+    let name = format!("{}{ending}", id.trim_matches('/'));
+    let is_below = Path::new(&name).components().all(|it| matches!(it, Component::Normal(_)));
+    if is_below && !id.contains('\0') {
+        return Ok(name.into());
+    }
+    Err(Error::new(Kind::Invalid, format!("{id} can be no file's name")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_id_leads_out_of_the_directory() {
+        assert_eq!(name("/pay/api", ".yaml").unwrap(), Path::new("pay/api.yaml"));
+        for id in ["/../x", "/a/../../x", "/a\0b"] {
+            assert!(name(id, ".yaml").is_err(), "{id}");
+        }
+    }
+}

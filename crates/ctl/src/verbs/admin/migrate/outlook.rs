@@ -1,0 +1,280 @@
+//! What would become of each app and pod, by the word of the cluster; and how that is done.
+
+use super::Migrate;
+use super::marathon::Service;
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::diff;
+use crate::error::{Error, Kind, Result};
+use crate::output::table::Tone;
+use crate::text;
+use crate::verbs::apps::pod;
+use crate::verbs::change::Accepted;
+use crate::verbs::deploying::{deploy, plan};
+use serde_json::{Map, Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+use wire::v2::{DeploymentResult, Pod};
+use wire::v3::{Deployed, Plan, PlannedApp};
+
+/// What would happen.
+pub(super) struct Outlook {
+    /// What is asked for, of all apps together.
+    body: Map<String, Value>,
+    /// What would come of that.
+    plan: Plan,
+    /// Pods that would be created or changed, each by itself.
+    pods: Vec<(Service, PlannedApp)>,
+    /// What is here already and differs, and stays as it is.
+    kept: Vec<PlannedApp>,
+    /// What is not taken.
+    pub(super) refused: Vec<Service>,
+    /// What has no effect here.
+    void: Vec<String>,
+}
+
+/// What the cluster has: how many instances each app shall have, and its pods.
+struct Here {
+    apps: BTreeMap<String, u32>,
+    pods: BTreeMap<String, Map<String, Value>>,
+}
+
+impl Here {
+    async fn look(session: &Session<'_>) -> Result<Self> {
+        let (_, apps) = session.ask::<Value>(Request::get("/v2/apps")).await?;
+        let apps = apps["apps"].as_array().into_iter().flatten();
+        let apps = apps.filter_map(|it| Some((it["id"].as_str()?.to_owned(), it["instances"].as_u64()? as u32)));
+        let (_, pods) = session.ask::<Value>(Request::get("/v2/pods")).await?;
+        let pods = pods.as_array().into_iter().flatten().filter_map(Value::as_object);
+        let pods = pods.filter_map(|it| Some((it.get("id")?.as_str()?.to_owned(), it.clone())));
+        Ok(Self { apps: apps.collect(), pods: pods.collect() })
+    }
+}
+
+impl Outlook {
+    /// Has the cluster plan it.
+    pub(super) async fn of(session: &Session<'_>, services: Vec<Service>, asked: &Migrate) -> Result<Self> {
+        let here = Here::look(session).await?;
+        let void = services.iter().flat_map(|it| it.void.iter().map(|void| format!("{}: {void}", it.id))).collect();
+        let (services, refused): (Vec<_>, Vec<_>) = services.into_iter().partition(|it| it.why.is_empty());
+        let (pods, mut apps): (Vec<_>, Vec<_>) = services.into_iter().partition(|it| it.is_pod);
+        // Who has moved is scaled here, and stopped there.
+        for app in &mut apps {
+            if let Some(n) = here.apps.get(&app.id) {
+                app.set_instances(*n);
+            }
+        }
+        let (body, plan) = (Map::new(), Plan::default());
+        let mut outlook = Self { body, plan, pods: Vec::new(), kept: Vec::new(), refused, void };
+        outlook.sort_pods(pods, &here, asked.update);
+        outlook.plan_apps(session, apps, asked).await?;
+        Ok(outlook)
+    }
+
+    fn sort_pods(&mut self, pods: Vec<Service>, here: &Here, with_updates: bool) {
+        for mut pod in pods {
+            let planned = PlannedApp { id: pod.id.clone(), ..PlannedApp::default() };
+            let Some(there) = here.pods.get(&pod.id) else {
+                self.pods.push((pod, PlannedApp { action: "create".to_owned(), ..planned }));
+                continue;
+            };
+            pod.set_instances(scaling(there));
+            let diff = wire::diff::changes(there, &pod.definition);
+            let planned = PlannedApp { action: "update".to_owned(), diff, ..planned };
+            match planned.diff[..] {
+                [] => self.plan.unchanged.push(pod.id),
+                _ if with_updates => self.pods.push((pod, planned)),
+                _ => self.kept.push(planned),
+            }
+        }
+    }
+
+    /// Asks for the plan of all apps, and puts aside what is refused or stays as it is, until one is left that does what is
+    /// wanted and nothing else.
+    async fn plan_apps(&mut self, session: &Session<'_>, mut apps: Vec<Service>, asked: &Migrate) -> Result<()> {
+        while !apps.is_empty() {
+            self.body = body(&apps, asked);
+            let plan = match ask(session, &self.body).await {
+                Ok(plan) => plan,
+                Err(err) => {
+                    let refused = refused(session, &apps, asked, err).await?;
+                    apps.retain(|it| refused.iter().all(|other| other.id != it.id));
+                    self.refused.extend(refused);
+                    continue;
+                }
+            };
+            // What a deployment that is taken over had begun elsewhere is finished by it, and was not asked for.
+            let ids: BTreeSet<&str> = apps.iter().map(|it| it.id.as_str()).collect();
+            let is_wanted = |it: &PlannedApp| match it.action.as_str() {
+                "create" => true,
+                "finish" => !ids.contains(&*it.id),
+                _ => asked.update || !ids.contains(&*it.id),
+            };
+            let (wanted, others): (Vec<_>, Vec<_>) = plan.apps.into_iter().partition(is_wanted);
+            if others.is_empty() {
+                let unchanged = self.plan.unchanged.drain(..).chain(plan.unchanged).collect();
+                self.plan = Plan { apps: wanted, unchanged, ..plan };
+                // Of an app in a long list its number says nothing.
+                for it in &mut self.plan.warnings {
+                    if let Some((n, rest)) = place(&it.path) {
+                        it.path = format!("{}{rest}", apps.get(n).map_or("", |it| &it.id));
+                    }
+                }
+                return Ok(());
+            }
+            apps.retain(|it| others.iter().all(|other| other.id != it.id));
+            // What a deployment under way is still making of it is as wanted.
+            let (finishing, kept): (Vec<_>, Vec<_>) = others.into_iter().partition(|it| it.action == "finish");
+            self.plan.unchanged.extend(finishing.into_iter().map(|it| it.id));
+            self.kept.extend(kept);
+        }
+        Ok(())
+    }
+
+    /// How many would be created, and how many changed.
+    pub(super) fn counts(&self) -> (usize, usize) {
+        let all = || asked_for(&self.plan).chain(self.pods.iter().map(|it| &it.1));
+        let n_new = all().filter(|it| it.action == "create").count();
+        (n_new, all().count() - n_new)
+    }
+
+    /// For people.
+    pub(super) fn print(&self, session: &Session<'_>) -> String {
+        let mut said = plan::print(session, &self.plan);
+        let mut tell = |id: &str, (tone, word): (Tone, &str), more: &str, lines: &[String]| {
+            let _ = writeln!(said, "{}  {}{more}", text::line(id), session.paint(tone, word));
+            for line in lines {
+                let _ = writeln!(said, "  {}", text::line(line));
+            }
+        };
+        for (pod, it) in &self.pods {
+            let tone = if it.action == "create" { Tone::Good } else { Tone::Busy };
+            let more = format!("  a pod of {}", text::count(scaling(&pod.definition) as usize, "instance"));
+            tell(&pod.id, (tone, it.action.as_str()), &more, &diff::lines(&it.diff));
+        }
+        for it in &self.kept {
+            tell(&it.id, (Tone::Busy, "differs"), "  and stays; --update changes it", &diff::lines(&it.diff));
+        }
+        for it in &self.refused {
+            tell(&it.id, (Tone::Bad, "not taken"), "", &it.why);
+        }
+        for it in &self.void {
+            let _ = writeln!(said, "{} {}", session.paint(Tone::Busy, "!"), text::line(it));
+        }
+        said
+    }
+
+    /// For programs.
+    pub(super) fn json(&self) -> Value {
+        let refused = self.refused.iter().map(|it| json!({ "id": it.id, "why": it.why }));
+        json!({
+            "kind": "Migration/v1",
+            "apps": self.plan,
+            "pods": self.pods.iter().map(|it| &it.1).collect::<Vec<_>>(),
+            "differ": self.kept,
+            "refused": refused.collect::<Vec<_>>(),
+        })
+    }
+
+    /// Does it: first the pods, on which apps may depend.
+    pub(super) async fn carry_out(&mut self, session: &mut Session<'_>, force: bool) -> Result<Vec<Accepted>> {
+        let mut accepted = Vec::new();
+        for (mut it, planned) in std::mem::take(&mut self.pods) {
+            let body = Value::Object(it.definition.clone()).to_string();
+            let (request, did) = if planned.action == "create" {
+                (Request::post("/v2/pods", body), "created")
+            } else {
+                (Request::put(format!("/v2/pods{}", it.id), body), "updated")
+            };
+            match session.ask::<Pod>(request.with_flag("force", force)).await {
+                Ok((pod, _)) => accepted.push(pod::accepted(session, &pod.id, &pod.version, did)),
+                Err(err) if is_about_it(&err) => {
+                    it.why = reasons(&err);
+                    session.note_toned("not taken: ", Tone::Bad, &format!("{}: {}", it.id, it.why.join("; ")));
+                    self.refused.push(it);
+                }
+                Err(err) => return Err(err),
+            }
+        }
+        if self.plan.apps.is_empty() {
+            return Ok(accepted);
+        }
+        // As it was shown, or not at all.
+        self.body.insert("plan".to_owned(), self.plan.token.clone().into());
+        let (deployed, _) = session.ask::<Deployed>(deploy::request(&self.body, deploy::random_key())).await?;
+        for it in asked_for(&self.plan) {
+            let deployment = &deployed.deployment;
+            let result = DeploymentResult { deployment_id: deployment.id.clone(), version: deployment.version.clone() };
+            let did = if it.action == "create" { "created" } else { "updated" };
+            accepted.push(Accepted::new(it.id.clone(), result, did));
+        }
+        Ok(accepted)
+    }
+}
+
+/// What is done because it was asked for; the rest belongs to a deployment that is taken over.
+fn asked_for(plan: &Plan) -> impl Iterator<Item = &PlannedApp> {
+    plan.apps.iter().filter(|it| it.action != "finish")
+}
+
+/// How many instances a pod is to have.
+fn scaling(pod: &Map<String, Value>) -> u32 {
+    pod.get("scaling").and_then(|it| it.get("instances")?.as_u64()).unwrap_or(0) as u32
+}
+
+/// What is asked for, of these apps.
+fn body(apps: &[Service], asked: &Migrate) -> Map<String, Value> {
+    let apps = apps.iter().map(|it| Value::Object(it.definition.clone())).collect();
+    let comment = format!("from Marathon at {}", asked.marathon);
+    [("apps", apps), ("comment", comment.into()), ("force", asked.force.into())]
+        .into_iter()
+        .map(|(name, it)| (name.to_owned(), it))
+        .collect()
+}
+
+async fn ask(session: &Session<'_>, body: &Map<String, Value>) -> Result<Plan> {
+    Ok(session.ask::<Plan>(Request::post("/v3/plan", Value::Object(body.clone()).to_string())).await?.0)
+}
+
+/// Which apps an answer refuses. Some rules are told of the first that breaks them, and without its place: then each is
+/// asked for alone.
+async fn refused(session: &Session<'_>, apps: &[Service], asked: &Migrate, err: Error) -> Result<Vec<Service>> {
+    if !is_about_it(&err) {
+        return Err(err);
+    }
+    let mut found: BTreeMap<usize, Vec<String>> = BTreeMap::new();
+    for (path, why) in &err.violations {
+        let Some((n, rest)) = place(path).filter(|it| it.0 < apps.len()) else { return Err(err) };
+        found.entry(n).or_default().push(format!("{rest}: {why}"));
+    }
+    if found.is_empty() {
+        for (n, it) in apps.iter().enumerate() {
+            match ask(session, &body(std::slice::from_ref(it), asked)).await {
+                Err(err) if is_about_it(&err) => drop(found.insert(n, reasons(&err))),
+                Err(err) => return Err(err),
+                Ok(_) => {}
+            }
+        }
+    }
+    if found.is_empty() {
+        return Err(err.hint("each would be taken alone: `--group` brings a part"));
+    }
+    Ok(found.into_iter().map(|(n, why)| Service { why, ..apps[n].clone() }).collect())
+}
+
+/// Whether a refusal is about what was asked for, so that others may be taken.
+fn is_about_it(err: &Error) -> bool {
+    matches!(err.kind, Kind::Invalid | Kind::Locked | Kind::Denied | Kind::NotFound)
+}
+
+fn reasons(err: &Error) -> Vec<String> {
+    let places = err.violations.iter().map(|(path, why)| format!("{}: {why}", place(path).map_or(&**path, |it| it.1)));
+    let places: Vec<String> = places.collect();
+    if places.is_empty() { vec![err.what.to_string()] } else { places }
+}
+
+/// The number of an app, and the place in it: `/apps(17)/cpus`.
+fn place(path: &str) -> Option<(usize, &str)> {
+    let (n, rest) = path.strip_prefix("/apps(")?.split_once(')')?;
+    Some((n.parse().ok()?, rest))
+}

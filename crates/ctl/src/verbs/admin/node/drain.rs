@@ -1,0 +1,114 @@
+//! `ekiden node drain`.
+
+use super::cordon::Terms;
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::{Error, Kind, Result};
+use crate::output::table::Tone;
+use crate::text;
+use clap::Args;
+use std::time::{Duration, Instant};
+use wire::v3;
+
+/// Move a node's instances to other nodes, and close it for new ones.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub struct Drain {
+    /// Its name
+    #[arg(value_name = "NODE", value_parser = text::id)]
+    id: String,
+    #[command(flatten)]
+    terms: Terms,
+    /// Say what would be done, and do nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// End at once, while the instances move
+    #[arg(long, conflicts_with = "dry_run")]
+    no_wait: bool,
+    /// Wait for so long at most; the instances go on moving
+    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = wire::time::parse_duration)]
+    timeout: Duration,
+}
+
+const AFTER_HELP: &str = "\
+An instance goes when its successor serves elsewhere, so that no app falls below what its definition allows. What cannot \
+go is named first, with the reason: it stays, and the end is exit code 8. `ekiden node uncordon` cancels it.";
+
+impl Drain {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let (plan, value) = self.plan(session).await?;
+        let n_moving: u32 = plan.moves.iter().flat_map(|it| it.to.values()).sum();
+        if self.dry_run && session.is_json() {
+            return session.json(&value);
+        }
+        self.tell(session, &plan);
+        if self.dry_run {
+            return Ok(());
+        }
+        if n_moving > 0 || !plan.stays.is_empty() {
+            session.confirm(&format!("Drain {}?", self.id))?;
+        }
+        self.terms.close(session, &self.id, true).await?;
+        if self.no_wait {
+            session.note(&format!("{} is being drained", self.id));
+            return Ok(());
+        }
+        self.follow(session).await
+    }
+
+    async fn plan(&self, session: &Session<'_>) -> Result<(v3::Drain, serde_json::Value)> {
+        session.ask(Request::get(format!("{}/drain", super::path(&self.id)))).await
+    }
+
+    fn tell(&self, session: &mut Session<'_>, plan: &v3::Drain) {
+        if plan.moves.is_empty() && plan.stays.is_empty() {
+            session.note(&format!("{} has no instances to move", self.id));
+        }
+        for it in &plan.moves {
+            let to = it.to.iter().map(|(node, n)| if *n == 1 { node.clone() } else { format!("{node} ({n})") });
+            session.note(&format!("{}  goes to {}", it.app, to.collect::<Vec<_>>().join(", ")));
+        }
+        for it in &plan.stays {
+            let n = text::count(it.instances as usize, "instance");
+            session.note_toned("! ", Tone::Busy, &format!("{}  {n} cannot move: {}", it.app, it.why));
+            if let Some(first) = it.suggestions.first() {
+                let how = first.command.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
+                session.note(&format!("   it could with {}{how}", first.what));
+            }
+        }
+    }
+
+    /// Waits until nothing is left that can go.
+    async fn follow(&self, session: &mut Session<'_>) -> Result<()> {
+        let begun = Instant::now();
+        let mut told = None;
+        loop {
+            let (node, _) = session.ask::<v3::Node>(Request::get(super::path(&self.id))).await?;
+            let left = node.n_instances;
+            if left == 0 {
+                session.note_toned("✓ ", Tone::Good, &format!("{} is empty", self.id));
+                return Ok(());
+            }
+            if node.cordon.as_ref().is_none_or(|it| !it.drain) {
+                return Err(Error::new(Kind::Overtaken, format!("somebody has opened {} again", self.id)));
+            }
+            if told.replace(left) != Some(left) {
+                session.note(&format!("{} on {}", text::count(left as usize, "instance"), self.id));
+                // What it says of those that stay is played by the server, so it is asked only where something happened.
+                let (plan, _) = self.plan(session).await?;
+                let stay: u32 = plan.stays.iter().map(|it| it.instances).sum();
+                if stay >= left {
+                    self.tell(session, &plan);
+                    let what = format!("{} of {} cannot move", text::count(stay as usize, "instance"), self.id);
+                    return Err(Error::new(Kind::CannotPlace, what).hint("the node takes nothing new all the same"));
+                }
+            }
+            let Some(rest) = self.timeout.checked_sub(begun.elapsed()) else {
+                let what = format!("{} still has {}", self.id, text::count(left as usize, "instance"));
+                let help = format!("they go on moving; `ekiden node uncordon {}` would end that", self.id);
+                return Err(Error::new(Kind::TimedOut, what).hint(help));
+            };
+            tokio::time::sleep(session.pace().look.min(rest)).await;
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! `ekiden orphan adopt`.
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::{Error, Kind, Result};
+use crate::output::table::Tone;
+use crate::text;
+use crate::verbs::change;
+use clap::Args;
+use wire::v3;
+
+/// Make containers that no assignment covers instances of their apps again. None of them is restarted.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub struct Adopt {
+    /// Their ids, or ends of them, as `ekiden orphan list` prints
+    #[arg(required_unless_present = "all", conflicts_with = "all", value_name = "ID", value_parser = text::id)]
+    ids: Vec<String>,
+    /// All there are
+    #[arg(long)]
+    all: bool,
+    /// Say what would be done, and do nothing
+    #[arg(long)]
+    dry_run: bool,
+}
+
+const AFTER_HELP: &str = "\
+For after a cluster was restored from a backup that is older than they are. An app that the backup lacks comes back as they \
+run it; one that it has goes on as the newest of them, with as many instances as ran then. What cannot be adopted is named \
+with the reason, runs on, and the end is exit code 8.";
+
+impl Adopt {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let (list, _) = session.ask::<v3::OrphanList>(Request::get("/v3/orphans")).await?;
+        if list.orphans.is_empty() && self.all {
+            session.note("There are no orphans.");
+            return change::done(session, "adopted");
+        }
+        let ids = super::find(&list, &self.ids)?;
+        let with_ids = |it: Request| ids.iter().fold(it, |it, id| it.with("id", id));
+        let (plan, value) = session.ask::<v3::Adoption>(with_ids(Request::get(PATH))).await?;
+        if self.dry_run && session.is_json() {
+            return session.json(&value);
+        }
+        tell(session, &plan);
+        if self.dry_run {
+            return Ok(());
+        }
+        let n = n_adopted(&plan);
+        if n == 0 {
+            return Err(Error::new(Kind::CannotPlace, "none of them can be adopted").hint("they run on as they are"));
+        }
+        session.confirm(&format!("Adopt {}?", text::count(n, "orphan")))?;
+        let (done, _) = session.ask::<v3::Adoption>(with_ids(Request::post(PATH, ""))).await?;
+        // Of what has changed since it was said.
+        for it in done.apps.iter().filter(|it| it.refused.is_some() && !plan.apps.contains(it)) {
+            tell_app(session, it);
+        }
+        let (n, n_left) = (n_adopted(&done), n_orphans(&done) - n_adopted(&done));
+        session.note_toned("✓ ", Tone::Good, &format!("{} adopted", text::count(n, "orphan")));
+        if n_left > 0 {
+            let what = format!("{} not adopted", text::count(n_left, "orphan"));
+            return Err(Error::new(Kind::CannotPlace, what).hint("they run on as they are"));
+        }
+        change::done(session, "adopted")
+    }
+}
+
+const PATH: &str = "/v3/orphans/adoption";
+
+fn n_adopted(it: &v3::Adoption) -> usize {
+    it.apps.iter().filter(|it| it.refused.is_none()).map(|it| it.orphans.len()).sum()
+}
+
+fn n_orphans(it: &v3::Adoption) -> usize {
+    it.left.len() + it.apps.iter().map(|it| it.orphans.len()).sum::<usize>()
+}
+
+fn tell(session: &mut Session<'_>, plan: &v3::Adoption) {
+    for it in &plan.apps {
+        tell_app(session, it);
+    }
+    for it in &plan.left {
+        session.note_toned("! ", Tone::Busy, &format!("{}  {} stays an orphan: {}", it.app, it.id, it.why));
+    }
+}
+
+fn tell_app(session: &mut Session<'_>, it: &v3::AdoptedApp) {
+    let n = text::count(it.orphans.len(), "orphan");
+    if let Some(why) = &it.refused {
+        return session.note_toned("! ", Tone::Busy, &format!("{}  {n} cannot be adopted: {}", it.id, why.detail));
+    }
+    let how = if it.returns { "comes back" } else { "goes on" };
+    let mut what = format!("{}  {how} with {n} of {}, {} wanted", it.id, it.image, it.instances);
+    for (n, word) in [(it.started, "started"), (it.stopped, "stopped that took their places")] {
+        if n > 0 {
+            what = format!("{what}, {} {word}", text::count(n as usize, "instance"));
+        }
+    }
+    session.note(&what);
+}

@@ -1,0 +1,39 @@
+//! `ekiden snapshot inspect`.
+
+use crate::client::session::Session;
+use crate::error::{Error, Kind, Result};
+use crate::output::table::Card;
+use clap::Args;
+use control::snapshot;
+
+/// Say of which cluster a snapshot is, and how much is in it. One that was cut or changed is refused. `-o json` has its apps.
+#[derive(Clone, Debug, Args)]
+pub struct Inspect {
+    /// What `ekiden snapshot save` or a member has written; `-` is stdin
+    #[arg(value_name = "FILE")]
+    file: String,
+}
+
+impl Inspect {
+    pub(crate) fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let file = &self.file;
+        let bytes = if file == "-" { session.stdin() } else { std::fs::read(session.path(file)) };
+        let bytes = bytes.map_err(|err| Error::new(Kind::NotFound, format!("cannot read {file}: {err}")))?;
+        let saved = snapshot::read(&bytes);
+        let saved = saved.map_err(|err| Error::new(Kind::Invalid, format!("{file} cannot be used: {err}")))?;
+        let content = saved.content();
+        if session.is_json() {
+            return session.json(&content);
+        }
+        let mut card = Card::new(&content.head.cluster, Vec::new());
+        card.field("made", &content.head.time);
+        card.field("entry", content.head.index.to_string());
+        card.field("version", format!("{}, formats of level {}", content.head.version, content.head.level));
+        card.field("apps", content.apps.len().to_string());
+        card.field("instances", content.n_instances.to_string());
+        card.field("nodes", content.n_nodes.to_string());
+        card.field("secrets", format!("{}, sealed", content.n_secrets));
+        card.field("tokens", content.n_tokens.to_string());
+        session.card(&card)
+    }
+}

@@ -1,0 +1,14 @@
+//! Commands that manage apps and their resources.
+
+pub(crate) mod app;
+pub(crate) mod data;
+pub(crate) mod delay;
+pub(crate) mod group;
+pub(crate) mod job;
+pub(crate) mod pod;
+pub(crate) mod policy;
+pub(crate) mod queue;
+pub(crate) mod run;
+pub(crate) mod secret;
+pub(crate) mod task;
+pub(crate) mod volume;

@@ -1,0 +1,44 @@
+//! `ekiden data`: what apps keep on their nodes, taken, kept, and given to others.
+
+mod import;
+mod list;
+mod rm;
+mod snapshot;
+
+use crate::client::session::Session;
+use crate::error::Result;
+use clap::Subcommand;
+
+/// What is to be done with data.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Data {
+    /// Take a snapshot of an app's data
+    Snapshot(snapshot::Snapshot),
+    /// List snapshots, the newest first
+    #[command(alias = "ls")]
+    List(list::List),
+    /// Replace an app's data with a snapshot
+    Import(import::Import),
+    /// Replace an app's data with the snapshot that it started from
+    Reset(import::Reset),
+    /// Replace an app's data with an empty volume
+    Clear(import::Clear),
+    /// Cancel a running import and return the app to its previous data
+    Cancel(import::Cancel),
+    /// Remove a snapshot
+    Rm(rm::Rm),
+}
+
+impl Data {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        match self {
+            Self::Snapshot(it) => it.run(session).await,
+            Self::List(it) => it.run(session).await,
+            Self::Import(it) => it.run(session).await,
+            Self::Reset(it) => it.run(session).await,
+            Self::Clear(it) => it.run(session).await,
+            Self::Cancel(it) => it.run(session).await,
+            Self::Rm(it) => it.run(session).await,
+        }
+    }
+}

@@ -1,0 +1,45 @@
+//! `ekiden group add`.
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::{Error, Kind, Result};
+use crate::manifest::file::{self, Care};
+use crate::text;
+use crate::verbs::change::{self, Accepted, Wait};
+use clap::Args;
+use wire::v2::DeploymentResult;
+
+/// Create a group, with the apps and groups in it, from a file; there must not be one of its id.
+#[derive(Clone, Debug, Args)]
+pub struct Add {
+    /// One group in Marathon's words, in YAML or JSON; `-` is stdin
+    #[arg(default_value = "-")]
+    file: String,
+    /// Its id, where the file has none
+    #[arg(long, value_name = "ID", value_parser = text::id)]
+    id: Option<String>,
+    /// Take over from deployments under way
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    care: Care,
+    #[command(flatten)]
+    wait: Wait,
+}
+
+impl Add {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let source = file::object(session, &self.file)?;
+        let given = source.json();
+        let id = self.id.as_deref().or_else(|| given["id"].as_str()).map(text::app_id);
+        let id = id.ok_or_else(|| {
+            let err = Error::new(Kind::Invalid, "the group has no id").at(&source.file);
+            err.hint("a group looks like {\"id\": \"/demo\", \"apps\": […]}; --id names it too")
+        })?;
+        let path = self.id.as_deref().map_or_else(|| "/v2/groups".to_owned(), super::path);
+        let request = self.care.ask(Request::post(path, source.body()).with_flag("force", self.force));
+        let posted = session.ask::<DeploymentResult>(request).await;
+        let (result, _) = posted.map_err(|err| file::blame(err, &[source]))?;
+        change::finish(session, vec![Accepted::new(id, result, "created")], &self.wait).await
+    }
+}

@@ -1,0 +1,44 @@
+//! `ekiden group remove`.
+
+use super::{EMBEDDED, Info};
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::Result;
+use crate::text;
+use crate::verbs::apps::volume::notice::DestroyData;
+use crate::verbs::change::{self, Accepted, Wait};
+use clap::Args;
+use wire::v2::DeploymentResult;
+
+/// Remove a group and all that is in it. Where nobody can be asked, more than one app is removed only with --yes or
+/// --removes.
+#[derive(Clone, Debug, Args)]
+pub struct Remove {
+    /// The group, such as /demo
+    #[arg(value_parser = text::id)]
+    id: String,
+    /// So many apps and pods are in it: where there are more or fewer, nothing is removed
+    #[arg(long, value_name = "N")]
+    removes: Option<usize>,
+    /// Take over from deployments under way
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    data: DestroyData,
+    #[command(flatten)]
+    wait: Wait,
+}
+
+impl Remove {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let (id, path) = (text::app_id(&self.id), super::path(&self.id));
+        let request = EMBEDDED.into_iter().fold(Request::get(&path), |request, it| request.with("embed", it));
+        let (info, _) = session.ask::<Info>(request).await?;
+        self.data.announce(session, &id).await?;
+        session.confirm_removal(&format!("Remove {id}"), &info.members(), self.removes)?;
+        let request = Request::delete(path).with_flag("force", self.force);
+        let (result, _) = session.ask::<DeploymentResult>(request).await?;
+        self.data.apply(session, &id).await?;
+        change::finish(session, vec![Accepted::new(id, result, "removed")], &self.wait).await
+    }
+}

@@ -1,0 +1,126 @@
+//! `ekiden group update`.
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::Result;
+use crate::manifest::file::{self, Care};
+use crate::output::table::{Cell, Table};
+use crate::text;
+use crate::verbs::apps::app;
+use crate::verbs::apps::volume::notice;
+use crate::verbs::change::{self, Accepted, Wait};
+use clap::Args;
+use serde::Deserialize;
+use serde_json::Value;
+use wire::v2::{DeploymentResult, DeploymentStep};
+
+/// Change a group from a file, or by key=value; what is given replaces all of its kind.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub struct Update {
+    /// The group, such as /demo
+    #[arg(value_parser = text::id)]
+    id: String,
+    /// What to change
+    #[arg(value_name = "KEY=VALUE")]
+    properties: Vec<String>,
+    /// What to change, by Marathon's names, in YAML or JSON; `-`, the default without KEY=VALUE, is stdin
+    #[arg(short, long, conflicts_with = "properties")]
+    file: Option<String>,
+    /// Only print what would be done
+    #[arg(long, alias = "dryRun")]
+    dry_run: bool,
+    /// So many apps and pods are removed by it: where it would remove more or fewer, nothing is done
+    #[arg(long, value_name = "N")]
+    removes: Option<usize>,
+    /// Take over from deployments under way
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    care: Care,
+    #[command(flatten)]
+    wait: Wait,
+}
+
+const AFTER_HELP: &str = "\
+`apps` and `groups`, where they are given, are all that there is: an app that is not listed is removed. What is not \
+given stays as it is. Where nobody can be asked, more than one app is removed only with --yes or --removes.";
+
+/// What a dry run answers (RAML `DeploymentSteps`).
+#[derive(Debug, Deserialize)]
+struct Steps {
+    steps: Vec<DeploymentStep>,
+}
+
+impl Update {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let path = super::path(&self.id);
+        let (body, sources) = if self.properties.is_empty() {
+            let source = file::changes(session, self.file.as_deref())?;
+            (source.body(), vec![source])
+        } else {
+            let (_, now) = session.ask::<Value>(Request::get(&path)).await?;
+            (app::assigned(&self.properties, &now)?, Vec::new())
+        };
+        let blame = |err| file::blame(err, &sources);
+        let request = self.care.ask(Request::put(path, body.clone()).with_flag("force", self.force));
+        if self.dry_run {
+            let (steps, value) = session.ask::<Steps>(request.with("dryRun", "true")).await.map_err(blame)?;
+            return show(session, &steps, &value["steps"]);
+        }
+        if self.removes.is_some() || may_remove(&body) {
+            let rehearsal = request.clone().with("dryRun", "true");
+            let (steps, _) = session.ask::<Steps>(rehearsal).await.map_err(blame)?;
+            let removed = removed(&steps);
+            if self.removes.is_some() || !removed.is_empty() {
+                let group = text::app_id(&self.id);
+                notice::removal(session, &group, |app| removed.iter().any(|it| it == app)).await;
+                let what = format!("Update {group}");
+                session.confirm_removal(&what, &removed, self.removes)?;
+            }
+        }
+        let (result, _) = session.ask::<DeploymentResult>(request).await.map_err(blame)?;
+        if changed_nothing(session, &result).await {
+            session.note("The group already has this definition; nothing changes.");
+        }
+        let accepted = Accepted::new(text::app_id(&self.id), result, "updated");
+        change::finish(session, vec![accepted], &self.wait).await
+    }
+}
+
+/// Whether a deployment has no changes and made no new version. The update has been accepted, so a failed query is no error.
+async fn changed_nothing(session: &Session<'_>, result: &DeploymentResult) -> bool {
+    let request = Request::get(format!("/v3/deployments/{}", result.deployment_id));
+    let deployment = session.ask::<wire::v3::Deployment>(request).await;
+    deployment.is_ok_and(|(it, _)| it.changes.is_empty() && it.version != result.version)
+}
+
+/// Whether a change says what there is in the group, or was: what it does not name is removed.
+fn may_remove(body: &str) -> bool {
+    let body: Value = serde_json::from_str(body).unwrap_or_default();
+    ["apps", "groups", "pods", "version"].iter().any(|it| !body[it].is_null())
+}
+
+/// The apps and pods that go, as a rehearsal says.
+fn removed(steps: &Steps) -> Vec<String> {
+    let actions = steps.steps.iter().flat_map(|it| &it.actions).filter(|it| it.action.starts_with("Stop"));
+    actions.filter_map(|it| it.app.clone().or_else(|| it.pod.clone())).collect()
+}
+
+fn show(session: &mut Session<'_>, steps: &Steps, value: &Value) -> Result<()> {
+    if session.is_json() {
+        return session.json(value);
+    }
+    let mut table = Table::new(&["STEP", "ACTION", "ID"]);
+    for (n, step) in steps.steps.iter().enumerate() {
+        for it in &step.actions {
+            let id = it.app.as_ref().or(it.pod.as_ref());
+            table.row(vec![
+                Cell::right((n + 1).to_string()),
+                (&it.action).into(),
+                id.map_or("-", String::as_str).into(),
+            ]);
+        }
+    }
+    session.table(&table, "Nothing would be done.")
+}

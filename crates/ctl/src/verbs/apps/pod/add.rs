@@ -1,0 +1,31 @@
+//! `ekiden pod add`.
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::Result;
+use crate::manifest::file::{self, Care};
+use crate::verbs::change::{self, Wait};
+use clap::Args;
+use wire::v2::Pod;
+
+/// Create a pod from a file; there must not be one of its id.
+#[derive(Clone, Debug, Args)]
+pub struct Add {
+    /// One pod in Marathon's words, in YAML or JSON; `-` is stdin
+    #[arg(default_value = "-")]
+    file: String,
+    #[command(flatten)]
+    care: Care,
+    #[command(flatten)]
+    wait: Wait,
+}
+
+impl Add {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let source = file::object(session, &self.file)?;
+        let posted = session.ask::<Pod>(self.care.ask(Request::post("/v2/pods", source.body()))).await;
+        let (pod, _) = posted.map_err(|err| file::blame(err, &[source]))?;
+        let accepted = super::accepted(session, &pod.id, &pod.version, "created");
+        change::finish(session, vec![accepted], &self.wait).await
+    }
+}

@@ -1,0 +1,41 @@
+//! `ekiden pod update`.
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::Result;
+use crate::manifest::file::{self, Care};
+use crate::text;
+use crate::verbs::change::{self, UNCHANGED, Wait};
+use clap::Args;
+use wire::v2::Pod;
+
+/// Change a pod from a file, which is the whole truth about it: what is not there takes its default.
+#[derive(Clone, Debug, Args)]
+pub struct Update {
+    /// The pod, such as /demo/web
+    #[arg(value_parser = text::id)]
+    id: String,
+    /// The whole pod in Marathon's words, in YAML or JSON; `-`, the default, is stdin
+    #[arg(short, long)]
+    file: Option<String>,
+    #[command(flatten)]
+    care: Care,
+    /// Take over from a deployment under way
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    wait: Wait,
+}
+
+impl Update {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let source = file::changes(session, self.file.as_deref())?;
+        let path = super::path(&self.id);
+        let (before, _) = session.ask::<Pod>(Request::get(&path)).await?;
+        let request = self.care.ask(Request::put(path, source.body()).with_flag("force", self.force));
+        let (pod, _) = session.ask::<Pod>(request).await.map_err(|err| file::blame(err, &[source]))?;
+        let did = if pod.version == before.version { UNCHANGED } else { "updated" };
+        let accepted = super::accepted(session, &pod.id, &pod.version, did);
+        change::finish(session, vec![accepted], &self.wait).await
+    }
+}

@@ -1,0 +1,72 @@
+//! `ekiden queue`.
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::Result;
+use crate::output::table::{Cell, Table};
+use crate::text;
+use crate::verbs::inspect::{explain, status};
+use clap::Args;
+use wire::v2::{Queue as List, QueueItem};
+use wire::v3::{AppSummaryList, Explanation};
+
+/// Of so many apps it is said at once why they wait; of more each can be asked for.
+const EXPLAINED_MAX: usize = 10;
+
+/// What waits, since when, and why.
+#[derive(Clone, Debug, Args)]
+pub struct Queue {
+    /// Only this app or pod
+    #[arg(value_parser = text::id)]
+    pub(crate) app: Option<String>,
+}
+
+impl Queue {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let all = list(session, self.app.as_deref()).await?;
+        for id in all.iter().take(EXPLAINED_MAX) {
+            let request = Request::get(format!("/v3/apps{id}/explain"));
+            if let Some((explained, _)) = session.ask_if_there::<Explanation>(request).await? {
+                let text = format!("\n{}", explain::app(session, &explained));
+                session.data(&text)?;
+            }
+        }
+        if all.len() > EXPLAINED_MAX {
+            session
+                .note(&format!("`ekiden explain APP` says why each of the {} others waits", all.len() - EXPLAINED_MAX));
+        }
+        Ok(())
+    }
+}
+
+/// Prints what waits, or only this of it, and returns the paths that people want to know more of.
+pub(crate) async fn list(session: &mut Session<'_>, only: Option<&str>) -> Result<Vec<String>> {
+    let only = only.map(text::app_id);
+    if session.is_json() {
+        // Programs get the queue as Marathon's users know it.
+        let (list, value) = session.ask::<List>(Request::get("/v2/queue")).await?;
+        let is_wanted = |it: &QueueItem| only.as_ref().is_none_or(|wanted| wanted == it.id());
+        session.list((&list.queue, &value["queue"]), is_wanted, (&[], |_: &_, _: &_| Vec::new()), "")?;
+        return Ok(Vec::new());
+    }
+    let waiting = if let Some(id) = &only {
+        // Who asks for one wants to know how it is, whatever the queue says at this moment.
+        vec![status::summary(session, id).await?.0]
+    } else {
+        let (all, _) = session.ask::<AppSummaryList>(Request::get("/v3/apps")).await?;
+        all.apps.into_iter().filter(|it| it.how.waits).collect()
+    };
+    let mut table = Table::new(&["APP", "MISSING", "SINCE", "STATUS", "RESTARTS"]);
+    for it in &waiting {
+        table.row(vec![
+            (&it.id).into(),
+            Cell::right(it.instances.missing.to_string()),
+            session.age(&it.how.since).into(),
+            status::cell(&it.how),
+            status::restarts(session, &it.how).unwrap_or_default().into(),
+        ]);
+    }
+    session.table(&table, "Nothing waits.")?;
+    // Programs that read tables read no sentences.
+    Ok(waiting.into_iter().filter(|_| session.is_for_people()).map(|it| it.id).collect())
+}

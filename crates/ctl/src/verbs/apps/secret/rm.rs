@@ -1,0 +1,27 @@
+//! `ekiden secret rm`.
+
+use super::path;
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::Result;
+use crate::text;
+use crate::verbs::change;
+use clap::Args;
+
+/// Remove a secret with all its values. One that an app has stays.
+#[derive(Clone, Debug, Args)]
+pub struct Rm {
+    /// Which secret, such as pay/db-password
+    #[arg(value_parser = text::id)]
+    id: String,
+}
+
+impl Rm {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let id = text::app_id(&self.id);
+        session.confirm(&format!("Remove the secret {id} with all its values?"))?;
+        session.tell_empty(Request::delete(path(&self.id))).await?;
+        session.note(&format!("{id}  removed"));
+        change::done(session, "removed")
+    }
+}

@@ -1,0 +1,26 @@
+//! `ekiden context remove`.
+
+use crate::client::contexts::Contexts;
+use crate::client::session::Session;
+use crate::error::Result;
+use clap::Args;
+
+/// Forget a name; the cluster is as it was.
+#[derive(Clone, Debug, Args)]
+pub struct Remove {
+    /// The name
+    name: String,
+}
+
+impl Remove {
+    pub(crate) fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let path = session.contexts();
+        let mut known = Contexts::read(&path)?;
+        known.get(&self.name)?;
+        known.contexts.remove(&self.name);
+        if known.current.as_ref() == Some(&self.name) {
+            known.current = None;
+        }
+        known.write(&path)
+    }
+}

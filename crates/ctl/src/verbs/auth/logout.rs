@@ -1,0 +1,37 @@
+//! `ekiden logout`.
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::{Error, Kind, Result};
+use crate::text;
+use clap::Args;
+use wire::v3;
+
+/// End your login: its token is good for nothing any more, and forgotten here.
+#[derive(Clone, Debug, Args)]
+pub struct Logout {
+    /// End all your logins, also those of your browsers and of other machines
+    #[arg(long)]
+    everywhere: bool,
+}
+
+impl Logout {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let keeper = session.keeper()?;
+        let (who, _) = session.ask::<v3::Session>(Request::get("/v3/session")).await?;
+        match who.name {
+            Some(name) if !who.of_login => {
+                let err =
+                    Error::new(Kind::Usage, format!("{name} has not logged in, but has a token that was made for him"));
+                let name = text::shell_word(&name);
+                return Err(err.hint(format!("an admin ends it: `ekiden token revoke {name}`")));
+            }
+            Some(name) => {
+                session.tell_empty(Request::delete("/v3/session").with_flag("everywhere", self.everywhere)).await?;
+                session.note(&format!("{name} is logged out{}", if self.everywhere { " everywhere" } else { "" }));
+            }
+            None => session.note("You were not logged in any more"),
+        }
+        keeper.forget()
+    }
+}

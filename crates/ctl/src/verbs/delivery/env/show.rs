@@ -1,0 +1,20 @@
+//! `ekiden env show`.
+
+use crate::client::session::Session;
+use crate::error::Result;
+use crate::text;
+use clap::Args;
+
+/// Show the apps of an environment, and where they are found.
+#[derive(Clone, Debug, Args)]
+pub struct Show {
+    /// Which environment, such as /previews/pr-1423
+    #[arg(value_parser = text::id)]
+    id: String,
+}
+
+impl Show {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        super::show(session, &text::app_id(&self.id)).await
+    }
+}

@@ -1,0 +1,66 @@
+//! `ekiden flow`.
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::Result;
+use crate::output::table::Cell;
+use crate::text;
+use clap::Args;
+use std::time::Duration;
+use wire::v3;
+
+/// Say how long changes take until customers have them, and where that time goes.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub struct Flow {
+    /// Only deployments to this environment
+    #[arg(long, value_name = "NAME")]
+    to: Option<String>,
+    /// How many days are looked at
+    #[arg(long, value_name = "N", default_value_t = 30)]
+    days: u32,
+}
+
+const AFTER_HELP: &str = "\
+The stages of a release: `build` from its commit to the release, `tests` until somebody promoted it, `lock` behind what \
+others held, `place` until nodes were found, `start` images and containers, `health` until instances were healthy, `rest` \
+one instance after the other.";
+
+impl Flow {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let request = Request::get("/v3/flow").with("days", self.days.to_string());
+        let request = self.to.iter().fold(request, |it, to| it.with("to", to));
+        let (flow, value) = session.ask::<v3::Flow>(request).await?;
+        if session.is_json() {
+            return session.json(&value);
+        }
+        let time = |it: Option<u64>| it.map_or_else(|| "-".to_owned(), took);
+        let failed = format!("{} of {} failed", flow.failed, flow.deployments);
+        session.note(&format!(
+            "{} deployments a day, {failed}, mended after {}; releases arrive after {}, nine of ten after {}",
+            flow.deployments_per_day.0,
+            time(flow.restored_seconds),
+            time(flow.median_seconds),
+            time(flow.p90_seconds),
+        ));
+        let row = |session: &Session<'_>, it: &v3::ReleaseFlow| -> Vec<Cell> {
+            let stages =
+                it.stages.iter().filter(|it| it.seconds > 0).map(|it| format!("{} {}", it.name, took(it.seconds)));
+            vec![
+                (&it.release).into(),
+                it.to.as_deref().unwrap_or("-").into(),
+                session.age(&it.at).into(),
+                took(it.seconds).into(),
+                (&it.slowest).into(),
+                stages.collect::<Vec<_>>().join(", ").into(),
+            ]
+        };
+        let rows = (&["RELEASE", "TO", "AGE", "TOOK", "SLOWEST", "STAGES"][..], row);
+        let nothing = "No release has arrived. `ekiden promote` brings one.";
+        session.list((&flow.releases, &value["releases"]), |_| true, rows, nothing)
+    }
+}
+
+fn took(seconds: u64) -> String {
+    text::duration(Duration::from_secs(seconds))
+}

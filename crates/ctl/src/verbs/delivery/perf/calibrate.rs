@@ -1,0 +1,74 @@
+//! `ekiden perf calibrate`.
+
+use super::blocks;
+use super::command::Commands;
+use crate::client::session::Session;
+use crate::error::{Error, Kind, Result};
+use crate::output::table::{Cell, Table};
+use clap::Args;
+use perf::calibration::Noise;
+use perf::gate::Rules;
+use perf::measured::{Measured, Pair};
+use perf::report::figures;
+use serde_json::{Value, json};
+
+/// For so many blocks it is said what they show.
+const BLOCKS: [usize; 4] = [5, 10, 20, 40];
+
+/// Say which change can be seen on this machine, by running one build against itself.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub struct Calibrate {
+    /// What is run, as `sh -c` takes it
+    command: String,
+    /// From how many blocks; more know the noise better
+    #[arg(long, default_value_t = 10, value_name = "N", value_parser = clap::value_parser!(u32).range(2..))]
+    blocks: u32,
+    /// Run it so often before, unmeasured
+    #[arg(long, default_value_t = 1, value_name = "N")]
+    warm_up: u32,
+}
+
+const AFTER_HELP: &str = "\
+NOISE is how much two runs of the same differ, from block to block. Under so many blocks stands the smallest change for \
+the worse that `ekiden perf compare` tells from noise in nine of ten cases. Where that is more than what you want to see, \
+take a command that runs longer, more blocks, or a machine with less on it.";
+
+impl Calibrate {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let mut measured = Measured::default();
+        let interrupted = session.interrupted();
+        let ended = tokio::select! {
+            ended = self.measure(session, &mut measured) => ended,
+            () = interrupted => Err(Error::new(Kind::Interrupted, "interrupted")),
+        };
+        if ended.as_ref().is_err_and(|it| it.kind != Kind::Interrupted || measured.n_blocks() == 0) {
+            return ended;
+        }
+        let noises = measured.series().iter().filter_map(|it| Some((it.metric.as_str(), Noise::of(it)?)));
+        if session.is_json() {
+            let visible = |it: Noise| BLOCKS.map(|n| json!({ "blocks": n, "change": it.visible(n) }));
+            let all =
+                noises.map(|(metric, it)| json!({ "metric": metric, "noise": it.deviation(), "visible": visible(it) }));
+            session.json(&all.collect::<Vec<Value>>())?;
+        } else {
+            let mut table = Table::new(&["METRIC", "NOISE", "5 BLOCKS", "10 BLOCKS", "20 BLOCKS", "40 BLOCKS"]);
+            for (metric, it) in noises {
+                let visible = BLOCKS.map(|n| figures::change(1.0 + it.visible(n)));
+                let numbers = [format!("±{:.1} %", it.deviation() * 100.0)].into_iter().chain(visible).map(Cell::right);
+                table.row([Cell::from(metric)].into_iter().chain(numbers).collect());
+            }
+            session.table(&table, "no metric has amounts that vary")?;
+        }
+        ended
+    }
+
+    async fn measure(&self, session: &mut Session<'_>, measured: &mut Measured) -> Result<()> {
+        let mut commands = Commands(Pair { parent: &self.command, child: &self.command });
+        blocks::warm_up(&mut commands, session, self.warm_up).await?;
+        while measured.n_blocks() < self.blocks as usize {
+            blocks::add(&mut commands, session, measured, &Rules::default(), self.blocks as usize).await?;
+        }
+        Ok(())
+    }
+}

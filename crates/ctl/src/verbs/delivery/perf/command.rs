@@ -1,0 +1,144 @@
+//! One run of a command: what it used, and what it says of itself.
+
+use super::blocks::{Sides, patiently};
+use crate::client::session::Session;
+use crate::error::{Error, Kind, Result};
+use perf::measured::{Pair, Side};
+use perf::reading::{Better, Reading, Value};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, getpid, kill_process_group, set_child_subreaper, waitid};
+use std::collections::VecDeque;
+use std::fs::File;
+use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _};
+use std::os::unix::process::CommandExt as _;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+use wait4::try_wait4_pid;
+
+/// So much of what a command wrote is shown when it fails.
+const LINES_SHOWN: usize = 10;
+
+/// A longer line is taken for several: a command may write what has no lines.
+const LINE_BYTES_MAX: u64 = 64 * 1024;
+
+/// The command of each side.
+pub(super) struct Commands<'a>(pub(super) Pair<&'a str>);
+
+impl Sides for Commands<'_> {
+    async fn run(&mut self, session: &mut Session<'_>, side: Side, what: &str) -> Result<Vec<Reading>> {
+        let line = match side {
+            Side::Parent => self.0.parent,
+            Side::Child => self.0.child,
+        };
+        let dir = session.path("");
+        patiently(session, what, run(line, &dir)).await.map_err(|err| err.at(what))
+    }
+}
+
+/// Runs a command by `sh -c` and returns its metrics.
+///
+/// What it leaves running is ended, and so is all of it when nobody waits for it any more.
+async fn run(line: &str, dir: &Path) -> Result<Vec<Reading>> {
+    let failed = |err: io::Error| Error::new(Kind::Unexpected, format!("`{line}` cannot be run: {err}"));
+    // In a file, a command never waits for us to read.
+    let mut output = tempfile::tempfile().map_err(failed)?;
+    let began = Instant::now();
+    let group = Group(start(line, dir, &output).map_err(failed)?);
+    let took = group.ended(began).await.map_err(failed)?;
+    let pid = group.0.as_raw_nonzero().get().unsigned_abs();
+    drop(group);
+    let used = try_wait4_pid(pid).map_err(failed)?.ok_or_else(|| failed(io::Error::other("it has not ended")))?;
+    let said = Said::read(&mut output).map_err(failed)?;
+    if !used.status.success() {
+        let err = Error::new(Kind::Unexpected, format!("`{line}` failed: {}", used.status));
+        return Err(said.last.into_iter().fold(err, Error::detail));
+    }
+    let own = |metric: &str, unit: &str, value: f64| Reading {
+        metric: metric.to_owned(),
+        unit: unit.to_owned(),
+        better: Better::Less,
+        value: Value::Amount(value),
+    };
+    let cpu = used.rusage.utime + used.rusage.stime;
+    let mut readings = vec![
+        own("wall-time", "s", took.as_secs_f64()),
+        own("cpu-time", "s", cpu.as_secs_f64()),
+        own("peak-memory", "bytes", used.rusage.maxrss as f64),
+    ];
+    for it in said.metrics {
+        readings
+            .push(it.map_err(|why| Error::new(Kind::Unexpected, format!("`{line}` tells a metric wrongly: {why}")))?);
+    }
+    Ok(readings)
+}
+
+/// Starts a command as a session of its own, and returns its first process.
+///
+/// Linux counts as memory of a process also what it had before it became another program. A child of ours begins with as
+/// much as we have, which is more than many a command takes. So another one starts it, and ends: then it falls to us.
+fn start(line: &str, dir: &Path, output: &File) -> io::Result<Pid> {
+    set_child_subreaper(Some(getpid()))?;
+    let mut starter = Command::new("setsid");
+    starter.args(["sh", "-c", "echo $$ && exec sh -c \"$0\" >&2", line]).current_dir(dir);
+    // Where it leads a group it cannot begin a session, and has a child of its own do so.
+    starter.process_group(0).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(output.try_clone()?);
+    let mut starter = starter.spawn()?;
+    let mut pid = String::new();
+    if let Some(told) = starter.stdout.take() {
+        BufReader::new(told).read_line(&mut pid)?;
+    }
+    starter.wait()?;
+    pid.trim().parse().ok().and_then(Pid::from_raw).ok_or_else(|| io::Error::other("`setsid sh` does not start"))
+}
+
+/// The processes of a command. Its first one must not have been waited for yet: until then nobody else has its number.
+struct Group(Pid);
+
+impl Group {
+    /// Waits until the first process has ended; returns how long after `began` that was.
+    async fn ended(&self, began: Instant) -> io::Result<Duration> {
+        let pid = self.0;
+        let wait = move || -> io::Result<Duration> {
+            while let Err(err) = waitid(WaitId::Pid(pid), WaitIdOptions::EXITED | WaitIdOptions::NOWAIT) {
+                if err != rustix::io::Errno::INTR {
+                    return Err(err.into());
+                }
+            }
+            Ok(began.elapsed())
+        };
+        tokio::task::spawn_blocking(wait).await.map_err(io::Error::other)?
+    }
+}
+
+impl Drop for Group {
+    fn drop(&mut self) {
+        // There is none left, as a rule.
+        let _ = kill_process_group(self.0, Signal::TERM);
+    }
+}
+
+/// What a command wrote.
+#[derive(Default)]
+struct Said {
+    /// Its metrics, and what is wrong with lines that were to tell some.
+    metrics: Vec<Result<Reading, String>>,
+    /// Its last lines.
+    last: VecDeque<String>,
+}
+
+impl Said {
+    fn read(output: &mut File) -> io::Result<Self> {
+        output.rewind()?;
+        let (mut reader, mut line, mut said) = (BufReader::new(output), Vec::new(), Self::default());
+        while reader.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line)? > 0 {
+            let text = String::from_utf8_lossy(&line);
+            said.metrics.extend(Reading::parse(&text));
+            if said.last.len() == LINES_SHOWN {
+                said.last.pop_front();
+            }
+            said.last.push_back(text.trim_end().to_owned());
+            line.clear();
+        }
+        Ok(said)
+    }
+}

@@ -1,0 +1,253 @@
+//! The load under which both sides run: requests at a constant rate, whether the ones before are answered or not, or an image
+//! that makes them.
+
+use crate::client::session::Session;
+use crate::error::{Error, Kind, Result};
+use bytes::Bytes;
+use clap::Args;
+use http_body_util::{BodyExt as _, Full};
+use hyper::header::{HeaderMap, HeaderName, HeaderValue};
+use hyper::{Method, Request};
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioExecutor;
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until, timeout_at};
+
+/// An answer that takes longer is none.
+const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
+
+/// So many requests wait for their answers at once; each is a connection.
+const WAITING_MAX: usize = 500;
+
+/// More a second would measure who asks.
+const RATE_MAX: f64 = 10_000.0;
+
+/// What both sides are asked.
+#[derive(Clone, Debug, Args)]
+pub(super) struct Load {
+    /// So many requests a second, whether the ones before are answered or not; 0 for an app that nobody asks
+    #[arg(long, value_name = "N/s", default_value = "50/s", value_parser = rate)]
+    rate: f64,
+    /// What is asked for; of several each in turn
+    #[arg(long = "path", value_name = "PATH", default_value = "/", value_parser = path)]
+    paths: Vec<String>,
+    /// A file that is sent with each request, by POST
+    #[arg(long, value_name = "FILE")]
+    body: Option<String>,
+    /// One more header of each request; may be given more than once
+    #[arg(long = "header", value_name = "NAME:VALUE", value_parser = header)]
+    headers: Vec<(HeaderName, HeaderValue)>,
+    /// How long each run is measured; it takes six seconds more
+    #[arg(long = "for", value_name = "TIME", default_value = "10s", value_parser = lasting)]
+    lasting: Duration,
+    /// Run this image as a job for the load instead; it finds the app at $TARGET, and each run is measured until it ends
+    #[arg(long = "load", value_name = "IMAGE", conflicts_with_all = ["rate", "paths", "body", "headers", "lasting"])]
+    image: Option<String>,
+}
+
+fn rate(typed: &str) -> Result<f64, String> {
+    let number = typed.strip_suffix("/s").unwrap_or(typed).parse::<f64>().ok();
+    let wrong = || format!("`{typed}` is no rate: write 50/s; {RATE_MAX}/s are the most");
+    number.filter(|it| (0.0..=RATE_MAX).contains(it)).ok_or_else(wrong)
+}
+
+fn path(typed: &str) -> Result<String, String> {
+    let is_one = typed.starts_with('/') && typed.parse::<hyper::Uri>().is_ok();
+    if is_one { Ok(typed.to_owned()) } else { Err("a path is expected, such as /orders?page=1".to_owned()) }
+}
+
+fn header(typed: &str) -> Result<(HeaderName, HeaderValue), String> {
+    let header = || {
+        let (name, value) = typed.split_once(':')?;
+        Some((name.trim().parse().ok()?, value.trim().parse().ok()?))
+    };
+    header().ok_or_else(|| "a header is expected, such as Accept:application/json".to_owned())
+}
+
+fn lasting(typed: &str) -> Result<Duration, String> {
+    let lasting = wire::time::parse_duration(typed)?;
+    // What instances use is measured every five seconds, and known for an hour.
+    let is_one = (Duration::from_secs(5)..=Duration::from_mins(30)).contains(&lasting);
+    if is_one {
+        Ok(Duration::from_secs(lasting.as_secs()))
+    } else {
+        Err("5s are the least, and 30m the most".to_owned())
+    }
+}
+
+/// What a run is measured under.
+#[derive(Clone, Debug)]
+pub(super) enum Source {
+    /// Our own requests, for so long.
+    Requests(Requests, Duration),
+    /// A job of this image, until it ends.
+    Image(String),
+}
+
+/// Requests, and how many of them are sent in a second.
+#[derive(Clone, Debug)]
+pub(super) struct Requests {
+    rate: f64,
+    method: Method,
+    paths: Vec<String>,
+    headers: HeaderMap,
+    body: Bytes,
+}
+
+impl Load {
+    /// What was meant, with the body's file read.
+    pub(super) fn read(&self, session: &Session<'_>) -> Result<Source> {
+        if let Some(image) = &self.image {
+            return Ok(Source::Image(image.clone()));
+        }
+        let body = self.body.as_ref().map(|file| {
+            let failed = |err| Error::new(Kind::NotFound, format!("the body cannot be read: {err}")).at(file);
+            std::fs::read(session.path(file)).map_err(failed)
+        });
+        let body = body.transpose()?;
+        let requests = Requests {
+            rate: self.rate,
+            method: if body.is_some() { Method::POST } else { Method::GET },
+            paths: self.paths.clone(),
+            headers: self.headers.iter().cloned().collect(),
+            body: body.unwrap_or_default().into(),
+        };
+        Ok(Source::Requests(requests, self.lasting))
+    }
+}
+
+/// What became of a request.
+#[derive(Clone, Debug)]
+pub(super) struct Sent {
+    /// When it was to be sent, from the first one on.
+    pub(super) due: Duration,
+    /// From then until its whole answer was there.
+    pub(super) took: Duration,
+    /// Why that is no good answer.
+    pub(super) fault: Option<String>,
+}
+
+impl Requests {
+    /// Whether there are any.
+    pub(super) fn are_none(&self) -> bool {
+        self.rate == 0.0
+    }
+
+    /// Asks whom it finds at `target`, for so long; returns when the last one is answered.
+    pub(super) async fn send(self, target: String, lasting: Duration) -> Vec<Sent> {
+        let client: Client<HttpConnector, Full<Bytes>> = Client::builder(TokioExecutor::new()).build_http();
+        let began = Instant::now();
+        let (mut waiting, mut all) = (JoinSet::new(), Vec::new());
+        for (n, path) in (0_u32..).zip(self.paths.iter().cycle()) {
+            let due = Duration::from_secs_f64(f64::from(n) / self.rate);
+            if due >= lasting {
+                break;
+            }
+            sleep_until(began + due).await;
+            while let Some(done) = waiting.try_join_next() {
+                all.extend(done);
+            }
+            if waiting.len() >= WAITING_MAX {
+                let fault = Some(format!("{WAITING_MAX} others wait for their answers"));
+                all.push(Sent { due, took: Duration::ZERO, fault });
+                continue;
+            }
+            let request = self.request(&target, path);
+            let client = client.clone();
+            waiting.spawn(async move {
+                let fault = match request {
+                    Ok(request) => timeout_at(began + due + ANSWERED_WITHIN, answer(&client, request)).await,
+                    Err(err) => Ok(Err(err.to_string())),
+                };
+                let fault = fault.unwrap_or_else(|_| Err("no answer within 10 s".to_owned())).err();
+                Sent { due, took: (began + due).elapsed(), fault }
+            });
+        }
+        all.extend(waiting.join_all().await);
+        all
+    }
+
+    fn request(&self, target: &str, path: &str) -> Result<Request<Full<Bytes>>, hyper::http::Error> {
+        let mut request = Request::builder().method(&self.method).uri(format!("http://{target}{path}"));
+        if let Some(headers) = request.headers_mut() {
+            headers.clone_from(&self.headers);
+        }
+        request.body(Full::from(self.body.clone()))
+    }
+}
+
+/// Reads all of an answer.
+async fn answer(client: &Client<HttpConnector, Full<Bytes>>, request: Request<Full<Bytes>>) -> Result<(), String> {
+    let mut answer = client.request(request).await.map_err(|err| err.to_string())?;
+    while let Some(part) = answer.frame().await {
+        part.map_err(|err| err.to_string())?;
+    }
+    let status = answer.status();
+    if status.is_client_error() || status.is_server_error() { Err(format!("HTTP {status}")) } else { Ok(()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::net::TcpListener;
+
+    fn requests(rate: f64) -> Requests {
+        let (method, paths) = (Method::GET, vec!["/a".to_owned(), "/b".to_owned()]);
+        Requests { rate, method, paths, headers: HeaderMap::new(), body: Bytes::new() }
+    }
+
+    #[tokio::test]
+    async fn requests_come_whether_the_ones_before_are_answered_or_not() {
+        const N: usize = 20;
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let target = listener.local_addr().unwrap().to_string();
+        // Nobody is answered before all have asked.
+        let server = tokio::spawn(async move {
+            let mut asked = Vec::new();
+            while asked.len() < N {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                let mut head = [0; 64];
+                let n = stream.read(&mut head).await.unwrap();
+                asked.push((String::from_utf8_lossy(&head[..n]).into_owned(), stream));
+            }
+            for (n, (_, stream)) in asked.iter_mut().enumerate() {
+                let status = if n == 0 { "503 Busy" } else { "200 OK" };
+                let answer = format!("HTTP/1.1 {status}\r\ncontent-length: 2\r\n\r\nok");
+                stream.write_all(answer.as_bytes()).await.unwrap();
+            }
+            asked.iter().filter(|it| it.0.starts_with("GET /b ")).count()
+        });
+        let mut sent = requests(200.0).send(target, Duration::from_millis(100)).await;
+        assert_eq!(server.await.unwrap(), N / 2);
+        sent.sort_by_key(|it| it.due);
+        let (first, last) = (&sent[0], &sent[N - 1]);
+        assert_eq!((sent.len(), last.due), (N, Duration::from_millis(95)));
+        // What one waits counts from when it was due.
+        assert!(first.took >= last.due, "{first:?}");
+        let faults: Vec<&str> = sent.iter().filter_map(|it| it.fault.as_deref()).collect();
+        assert_eq!(faults, ["HTTP 503 Service Unavailable"]);
+    }
+
+    #[tokio::test]
+    async fn who_does_not_listen_has_no_good_answer() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let target = listener.local_addr().unwrap().to_string();
+        drop(listener);
+        let sent = requests(100.0).send(target, Duration::from_millis(30)).await;
+        assert!(sent.len() == 3 && sent.iter().all(|it| it.fault.is_some()), "{sent:?}");
+    }
+
+    #[test]
+    fn a_load_is_said_in_words_that_have_a_meaning() {
+        assert_eq!([rate("50/s"), rate("0.5"), rate("0")], [Ok(50.0), Ok(0.5), Ok(0.0)]);
+        assert_eq!(lasting("1m"), Ok(Duration::from_mins(1)));
+        assert!(path("/orders?page=1").is_ok() && header("Accept: text/html").is_ok());
+        assert!(["-1", "20000/s", "fast", "NaN"].iter().all(|it| rate(it).is_err()));
+        assert!(["4s", "31m", "long"].iter().all(|it| lasting(it).is_err()));
+        assert!(["orders", "/a b"].iter().all(|it| path(it).is_err()));
+        assert!(["Accept", "a b: c"].iter().all(|it| header(it).is_err()));
+    }
+}

@@ -1,0 +1,198 @@
+//! How a comparison is printed, and written to files.
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::{Error, Kind, Result};
+use crate::output::table::{Cell, Table, Tone};
+use crate::output::{self, Output};
+use clap::builder::{PossibleValue, TypedValueParser};
+use perf::gate::{Finding, Judgement, Verdict};
+use perf::reading::Better;
+use perf::report::{self, Form, figures::plain};
+use serde::Serialize;
+use serde_json::{Map, Value, json};
+use std::path::Path;
+use wire::v2::Number;
+use wire::v3::{PerfContent, PerfMetric};
+
+/// What is compared.
+#[derive(Clone, Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Subject {
+    /// What reports call it.
+    pub(super) name: String,
+    /// The app's version that is the parent; empty where it is none.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(super) parent_version: String,
+    /// The commit that this was made of; empty where it is not known.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(super) parent_sha: String,
+    /// The app for which the cluster keeps what is found; absent: it keeps nothing.
+    #[serde(skip)]
+    pub(super) app: Option<String>,
+}
+
+/// What was found about it.
+#[derive(Clone, Copy, Debug, Serialize)]
+#[serde(tag = "kind", rename = "Comparison/v1")]
+pub(super) struct Told<'a> {
+    #[serde(flatten)]
+    pub(super) subject: &'a Subject,
+    #[serde(flatten)]
+    pub(super) judgement: &'a Judgement,
+}
+
+/// The columns of `report.csv`: whoever reads them goes by these names.
+const COLUMNS: [&str; 14] = [
+    "APP",
+    "METRIC",
+    "UNIT",
+    "PARENT VERSION",
+    "PARENT SHA",
+    "CHILD SHA",
+    "PARENT MEDIAN",
+    "CHILD MEDIAN",
+    "RATIO",
+    "CI LOW",
+    "CI HIGH",
+    "BLOCKS",
+    "THRESHOLD",
+    "VERDICT",
+];
+
+impl Told<'_> {
+    /// Prints it on stdout.
+    pub(super) fn print(&self, session: &mut Session<'_>, output: &Output) -> Result<()> {
+        match output {
+            Output::Report(form) => session.data(&form.render(&self.subject.name, self.judgement)),
+            Output::Csv => session.table(&self.columns(session), ""),
+            _ if session.is_json() => session.json(self),
+            _ => session.table(&self.table(), ""),
+        }
+    }
+
+    /// Writes all reports into a directory.
+    pub(super) fn write(&self, session: &mut Session<'_>, dir: &Path) -> Result<()> {
+        let failed = |err| Error::new(Kind::Unexpected, format!("cannot write to {}: {err}", dir.display()));
+        let folder = session.path("").join(dir);
+        std::fs::create_dir_all(&folder).map_err(failed)?;
+        for form in Form::ALL {
+            std::fs::write(folder.join(form.file()), form.render(&self.subject.name, self.judgement))
+                .map_err(failed)?;
+        }
+        std::fs::write(folder.join("report.csv"), self.columns(session).csv(true)).map_err(failed)?;
+        session.note(&format!("the reports are in {}", dir.display()));
+        Ok(())
+    }
+
+    /// Has the cluster keep it, for the page on which it is seen over time. The comparison is worth as much without.
+    pub(super) async fn keep(&self, session: &mut Session<'_>) {
+        let Some(app) = &self.subject.app else { return };
+        let number = |it: Option<f64>| it.filter(|it| it.is_finite()).map(Number);
+        let metric = |it: &Finding| PerfMetric {
+            name: it.metric.clone(),
+            unit: if it.counts_failures { "%".to_owned() } else { it.unit.clone() },
+            parent: number(it.medians.parent.map(|value| shown(it, value))),
+            child: number(it.medians.child.map(|value| shown(it, value))),
+            limits: [it.rule.warn, it.rule.fail].map(|part| limit(it, part)).into(),
+            ratio: number(it.ratio.map(|it| it.value)),
+            low: number(it.ratio.map(|it| it.low)),
+            high: number(it.ratio.map(|it| it.high)),
+            verdict: it.verdict.word().to_owned(),
+            why: it.why.clone(),
+        };
+        let content = PerfContent {
+            verdict: self.judgement.verdict.word().to_owned(),
+            blocks: self.judgement.n_blocks as u32,
+            parent_sha: Some(self.subject.parent_sha.clone()).filter(|it| !it.is_empty()),
+            metrics: self.judgement.findings.iter().map(metric).collect(),
+        };
+        let mut body = Map::from_iter([("content".to_owned(), json!(content))]);
+        body.extend(session.provenance());
+        let request = Request::post(format!("/v3/perf{app}"), Value::Object(body).to_string());
+        if let Err(err) = session.ask::<Value>(request).await {
+            session.note(&format!("the cluster does not keep it: {err}"));
+        }
+    }
+
+    fn table(&self) -> Table {
+        let mut table = Table::new(&["METRIC", "PARENT", "CHILD", "CHANGE", "95 %", "VERDICT"]);
+        for it in &self.judgement.findings {
+            let sides = report::medians(it);
+            let tone = match it.verdict {
+                Verdict::Pass => Tone::Good,
+                Verdict::Warn | Verdict::Inconclusive => Tone::Busy,
+                Verdict::Fail => Tone::Bad,
+            };
+            let [parent, child, change] = [sides.parent, sides.child, report::change(it)].map(Cell::right);
+            let verdict = Cell::toned(report::remark(it), tone);
+            table.row(vec![(&it.metric).into(), parent, child, change, Cell::right(report::interval(it)), verdict]);
+        }
+        table
+    }
+
+    fn columns(&self, session: &Session<'_>) -> Table {
+        // Only a CI says of which commit the child is; a work tree has anything beside it.
+        let origin = session.provenance();
+        let sha = origin.get("ci").and(origin.get("git")).and_then(|it| it.get("sha")).and_then(|it| it.as_str());
+        let mut table = Table::new(&COLUMNS);
+        for it in &self.judgement.findings {
+            let number = |it: Option<f64>| it.map(plain).unwrap_or_default();
+            let ratio = [it.ratio.map(|it| it.value), it.ratio.map(|it| it.low), it.ratio.map(|it| it.high)];
+            let [ratio, low, high] = ratio.map(number);
+            let cells = [
+                self.subject.name.clone(),
+                it.metric.clone(),
+                it.unit.clone(),
+                self.subject.parent_version.clone(),
+                self.subject.parent_sha.clone(),
+                sha.unwrap_or_default().to_owned(),
+                number(it.medians.parent),
+                number(it.medians.child),
+                ratio,
+                low,
+                high,
+                self.judgement.n_blocks.to_string(),
+                plain(it.threshold),
+                it.verdict.word().to_owned(),
+            ];
+            table.row(cells.map(Cell::from).into());
+        }
+        table
+    }
+}
+
+/// A value as people read it: failures as so many of a hundred.
+fn shown(it: &Finding, value: f64) -> f64 {
+    if it.counts_failures { value * 100.0 } else { value }
+}
+
+/// How many times as much a metric is when it is worse by this part.
+fn limit(it: &Finding, part: f64) -> Number {
+    Number(if it.better == Better::More { 1.0 / (1.0 + part) } else { 1.0 + part })
+}
+
+/// Reads a form in which data is printed, as all verbs do, or one of a report.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Forms;
+
+impl TypedValueParser for Forms {
+    type Value = Output;
+
+    fn parse_ref(
+        &self,
+        command: &clap::Command,
+        arg: Option<&clap::Arg>,
+        value: &std::ffi::OsStr,
+    ) -> Result<Output, clap::Error> {
+        match Form::ALL.into_iter().find(|it| value == it.word()) {
+            Some(form) => Ok(Output::Report(form)),
+            None => output::Forms.parse_ref(command, arg, value),
+        }
+    }
+
+    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
+        let reports = Form::ALL.into_iter().map(|it| PossibleValue::new(it.word()).help(it.purpose()));
+        Some(Box::new(output::Forms.possible_values().into_iter().flatten().chain(reports)))
+    }
+}

@@ -1,0 +1,220 @@
+//! `ekiden preview`: what a pull request changes, running beside what it does not change.
+
+mod down;
+mod extend;
+mod list;
+mod show;
+mod sleep;
+mod swap;
+mod up;
+mod wake;
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::{Error, Kind, Result};
+use crate::text;
+use crate::verbs::change::{self, Wait};
+use crate::verbs::delivery::env;
+use clap::{Args, Subcommand};
+use std::collections::BTreeMap;
+use wire::v3::{CopyRequest, EnvironmentRequest};
+
+/// What is to be done with previews.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Preview {
+    /// Run changed apps of a pull request beside all others of a base
+    Up(up::Up),
+    /// List previews, and until when each is there
+    #[command(alias = "ls")]
+    List(list::List),
+    /// Show the apps of a preview, and where they are found
+    Show(show::Show),
+    /// Have a preview go on for longer
+    Extend(extend::Extend),
+    /// Give a preview another image, or one more app of its base
+    Swap(swap::Swap),
+    /// Have a preview run nothing for a while
+    Sleep(sleep::Sleep),
+    /// Have a preview that sleeps run again
+    Wake(wake::Wake),
+    /// End a preview: nothing of it is left
+    Down(down::Down),
+}
+
+impl Preview {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        match self {
+            Self::Up(it) => it.run(session).await,
+            Self::List(it) => it.run(session).await,
+            Self::Show(it) => it.run(session).await,
+            Self::Extend(it) => it.run(session).await,
+            Self::Swap(it) => it.run(session).await,
+            Self::Sleep(it) => it.run(session).await,
+            Self::Wake(it) => it.run(session).await,
+            Self::Down(it) => it.run(session).await,
+        }
+    }
+}
+
+/// Which preview is meant.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct Which {
+    /// The number of the pull request, or the preview's name; in a CI job that of its pull request
+    #[arg(value_parser = text::id)]
+    name: Option<String>,
+    #[command(flatten)]
+    place: Place,
+}
+
+impl Which {
+    async fn path(&self, session: &Session<'_>) -> Result<String> {
+        let name = self.name.clone().map_or_else(|| pr_of_ci(session, "name it, such as 1423"), Ok)?;
+        self.place.path(session, &name).await
+    }
+}
+
+/// The number of the pull request that the CI job is about; `otherwise` is what helps where that is not known.
+fn pr_of_ci(session: &Session<'_>, otherwise: &str) -> Result<String> {
+    let number = session.provenance().get("git").and_then(|it| it["pr"].as_str()).map(str::to_owned);
+    number.ok_or_else(|| Error::new(Kind::Usage, "nobody knows which pull request it is").hint(otherwise))
+}
+
+/// Where previews are.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct Place {
+    /// The project that they are of, so that the pull requests of two repositories do not meet
+    #[arg(long, value_name = "NAME", value_parser = text::id)]
+    project: Option<String>,
+    /// The group that has all previews [default: /previews, or SCOPE/previews with a token that is limited to SCOPE]
+    #[arg(long = "in", value_name = "ID", value_parser = text::id)]
+    group: Option<String>,
+}
+
+impl Place {
+    /// Returns the group that has the previews, which depends on the scope of the caller's token.
+    async fn group(&self, session: &Session<'_>) -> Result<String> {
+        let caller = match self.group {
+            Some(_) => None,
+            None => session.ask_if_there::<wire::v3::Session>(Request::get("/v3/session")).await?,
+        };
+        Ok(self.group_in_scope(caller.and_then(|(it, _)| it.scope).as_deref()))
+    }
+
+    fn group_in_scope(&self, scope: Option<&str>) -> String {
+        let with_project =
+            |group: &str| group.to_owned() + &self.project.as_deref().map(text::app_id).unwrap_or_default();
+        if let Some(group) = &self.group {
+            return with_project(&text::app_id(group));
+        }
+        let usual = with_project(PREVIEWS);
+        let scope = scope.unwrap_or("/").trim_end_matches('/');
+        let is_for_previews = format!("{scope}/").starts_with(&format!("{PREVIEWS}/"));
+        if scope.is_empty() || is_for_previews { usual } else { format!("{scope}{usual}") }
+    }
+
+    /// Returns the environment of a preview.
+    async fn path(&self, session: &Session<'_>, name: &str) -> Result<String> {
+        Ok(self.group(session).await? + &environment_name(name))
+    }
+}
+
+/// The group that has the previews unless the user or the token's scope chooses another.
+const PREVIEWS: &str = "/previews";
+
+/// Returns a preview's path inside its group. A number is that of a pull request.
+fn environment_name(name: &str) -> String {
+    let is_number = name.bytes().all(|it| it.is_ascii_digit());
+    if is_number { format!("/pr-{name}") } else { text::app_id(name) }
+}
+
+/// What to do with the release commands of the copied apps.
+#[derive(Clone, Debug, Args)]
+struct ReleaseOptions {
+    /// Run release commands even if they could migrate a database that the preview shares with its base
+    #[arg(long)]
+    allow_base_migration: bool,
+    /// Start the copies without running their release commands
+    #[arg(long, conflicts_with = "allow_base_migration")]
+    skip_release: bool,
+}
+
+impl ReleaseOptions {
+    /// Returns an otherwise empty request with these options.
+    fn request(&self) -> EnvironmentRequest {
+        EnvironmentRequest {
+            allow_base_migration: self.allow_base_migration.then_some(true),
+            skip_release: self.skip_release.then_some(true),
+            ..EnvironmentRequest::default()
+        }
+    }
+}
+
+/// `pay/api=registry.example/pay-api:pr-7`, as typed.
+fn image(typed: &str) -> Result<(String, String), String> {
+    match typed.split_once('=') {
+        Some((app, image)) if !app.is_empty() && !image.is_empty() => {
+            Ok((app.trim_matches('/').to_owned(), image.to_owned()))
+        }
+        _ => Err("an app and its image are expected, such as pay/api=registry.example/pay-api:pr-7".to_owned()),
+    }
+}
+
+/// Puts a preview to sleep, or wakes it.
+async fn rest(session: &mut Session<'_>, path: &str, sleeps: bool, force: bool, wait: &Wait) -> Result<()> {
+    let body =
+        EnvironmentRequest { asleep: Some(sleeps), force: force.then_some(true), ..EnvironmentRequest::default() };
+    let accepted = env::put(session, path, &body).await?;
+    if accepted.is_empty() {
+        session.note(if sleeps { "it sleeps already" } else { "it is awake already" });
+        return change::done(session, "unchanged");
+    }
+    change::finish(session, accepted, wait).await
+}
+
+/// `pay/db=/staging-db@latest`, as typed.
+fn snapshot(typed: &str) -> Result<(String, String), String> {
+    match typed.split_once('=') {
+        Some((app, name)) if !app.is_empty() && !name.is_empty() => {
+            Ok((app.trim_matches('/').to_owned(), name.to_owned()))
+        }
+        _ => Err("an app and a snapshot are expected, such as pay/db=/staging-db@latest".to_owned()),
+    }
+}
+
+/// The copies with these images, and with these data.
+fn copies(images: &[(String, String)], data: &[(String, String)]) -> BTreeMap<String, CopyRequest> {
+    let mut copies: BTreeMap<String, CopyRequest> = BTreeMap::new();
+    for (app, image) in images {
+        copies.entry(app.clone()).or_default().image = Some(image.clone());
+    }
+    for (app, name) in data {
+        copies.entry(app.clone()).or_default().data = Some(name.clone());
+    }
+    copies
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_preview_is_known_by_its_number_its_name_and_its_project() {
+        for (name, project, group, expect) in [
+            ("1423", None, "/previews", "/previews/pr-1423"),
+            ("1423", Some("pay"), "/previews", "/previews/pay/pr-1423"),
+            ("pay/pr-1423", None, "/previews", "/previews/pay/pr-1423"),
+            ("load-test", None, "pay/previews", "/pay/previews/load-test"),
+        ] {
+            let place = Place { project: project.map(str::to_owned), group: Some(group.to_owned()) };
+            assert_eq!(place.group_in_scope(None) + &environment_name(name), expect);
+        }
+        let default = Place { project: None, group: None };
+        for (scope, expect) in [("/", "/previews"), ("/previews", "/previews"), ("/shop", "/shop/previews")] {
+            assert_eq!(default.group_in_scope(Some(scope)), expect);
+        }
+        assert_eq!(image("/pay/api=a:b=c"), Ok(("pay/api".to_owned(), "a:b=c".to_owned())));
+        for wrong in ["pay/api", "=a", "a="] {
+            assert!(image(wrong).is_err(), "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,49 @@
+//! `ekiden preview down`.
+
+use super::Which;
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::{Error, Kind, Result};
+use crate::verbs::apps::volume::notice;
+use crate::verbs::change::{self, Wait};
+use crate::verbs::delivery::env;
+use clap::Args;
+use wire::v3::EnvironmentList;
+
+/// End a preview: nothing of it is left. One that has ended by itself is no failure.
+#[derive(Clone, Debug, Args)]
+pub struct Down {
+    #[command(flatten)]
+    which: Which,
+    #[command(flatten)]
+    wait: Wait,
+}
+
+impl Down {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let path = self.which.path(session).await?;
+        notice::environment(session, &path).await;
+        match env::end(session, &path, &self.wait).await {
+            Err(err) if err.kind == Kind::NotFound => {
+                if self.which.place.project.is_none() && self.which.place.group.is_none() {
+                    check_no_namesake(session, &path).await?;
+                }
+                session.note(&format!("{path}  is not there"));
+                change::done(session, change::UNCHANGED)
+            }
+            ended => ended,
+        }
+    }
+}
+
+/// Fails if a preview of the same name runs elsewhere and the user did not say where to look. It is not removed, since it may
+/// belong to another project.
+async fn check_no_namesake(session: &Session<'_>, path: &str) -> Result<()> {
+    let name = path.rsplit('/').next().unwrap_or_default();
+    let (list, _) = session.ask::<EnvironmentList>(Request::get("/v3/environments")).await?;
+    let mut running = list.environments.iter().filter(|it| !it.ending);
+    let Some(group) = running.find_map(|it| it.path.strip_suffix(&format!("/{name}"))) else { return Ok(()) };
+    let problem = format!("there is no preview {path}, but {group}/{name} is running; nothing was removed");
+    Err(Error::new(Kind::NotFound, problem)
+        .hint(format!("to remove that one, run `ekiden preview down {name} --in {group}`")))
+}

@@ -1,0 +1,34 @@
+//! `ekiden preview extend`.
+
+use super::Which;
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::Result;
+use crate::verbs::change;
+use crate::verbs::delivery::env;
+use clap::Args;
+use wire::v3::{Environment, EnvironmentRequest};
+
+/// Have a preview go on for longer.
+#[derive(Clone, Debug, Args)]
+pub struct Extend {
+    #[command(flatten)]
+    which: Which,
+    /// For how long from now on
+    #[arg(long, value_name = "TIME", default_value = "72h")]
+    ttl: String,
+}
+
+impl Extend {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let path = self.which.path(session).await?;
+        // What is not there is not made by a word that is about something else.
+        let request = Request::get(env::url(&path));
+        session.ask::<Environment>(request.clone()).await?;
+        let body = EnvironmentRequest { ttl: Some(self.ttl.clone()), ..EnvironmentRequest::default() };
+        env::put(session, &path, &body).await?;
+        let until = session.ask::<Environment>(request).await?.0.until.unwrap_or_default();
+        session.note(&format!("{path}  is there until {until}"));
+        change::done(session, "extended")
+    }
+}

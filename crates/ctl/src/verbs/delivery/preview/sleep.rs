@@ -1,0 +1,26 @@
+//! `ekiden preview sleep`.
+
+use super::{Which, rest};
+use crate::client::session::Session;
+use crate::error::Result;
+use crate::verbs::change::Wait;
+use clap::Args;
+
+/// Have a preview run nothing for a while: its apps, data and names stay.
+#[derive(Clone, Debug, Args)]
+pub struct Sleep {
+    #[command(flatten)]
+    which: Which,
+    /// Take over from deployments under way
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    wait: Wait,
+}
+
+impl Sleep {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let path = self.which.path(session).await?;
+        rest(session, &path, true, self.force, &self.wait).await
+    }
+}

@@ -1,0 +1,52 @@
+//! `ekiden release diff`.
+
+use super::{apps_of, get};
+use crate::client::session::Session;
+use crate::diff::between;
+use crate::error::Result;
+use crate::text;
+use clap::Args;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use wire::v3;
+
+/// Say what differs between two releases.
+#[derive(Clone, Debug, Args)]
+pub struct Diff {
+    /// The one, such as 1.3.0 or pay/1.3.0
+    #[arg(value_parser = text::id)]
+    before: String,
+    /// The other
+    #[arg(value_parser = text::id)]
+    after: String,
+    /// As they are in this environment of the app file
+    #[arg(long, value_name = "NAME")]
+    env: Option<String>,
+}
+
+impl Diff {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let mut both = Vec::new();
+        for typed in [&self.before, &self.after] {
+            both.push(self.apps(get(session, typed).await?.0)?);
+        }
+        let [before, after] = &both[..] else { return Ok(()) };
+        let mut lines = Vec::new();
+        for (id, now) in after {
+            match before.get(id) {
+                None => lines.push(format!("{id}  is new\n")),
+                Some(then) => lines.extend(between(then, now).iter().map(|it| format!("{id}  {it}\n"))),
+            }
+        }
+        lines.extend(before.keys().filter(|it| !after.contains_key(*it)).map(|it| format!("{it}  is gone\n")));
+        if lines.is_empty() {
+            session.note("nothing differs");
+        }
+        session.data(&lines.concat())
+    }
+
+    fn apps(&self, release: v3::Release) -> Result<BTreeMap<String, Value>> {
+        let apps = apps_of(&release.content.unwrap_or_default(), self.env.as_deref())?;
+        Ok(apps.into_iter().map(|it| (it.id, it.definition.to_json())).collect())
+    }
+}

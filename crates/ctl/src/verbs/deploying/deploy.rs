@@ -1,0 +1,124 @@
+//! `ekiden deploy`.
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::diff;
+use crate::error::{Kind, Result};
+use crate::manifest::order::{Order, Wanted};
+use crate::verbs::change::{self, Accepted, Wait};
+use clap::Args;
+use serde_json::{Map, Value};
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
+use wire::v2::{AppSingle, DeploymentResult};
+use wire::v3::Deployed;
+
+/// Make apps as their files say: create them, update them, or leave them as they are.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub struct Deploy {
+    #[command(flatten)]
+    order: Order,
+    /// Do what `ekiden plan --out FILE` has saved, exactly, or nothing
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["files", "env", "images", "comment", "deadline", "rollback", "refresh"])]
+    plan: Option<String>,
+    /// Take over from deployments under way
+    #[arg(long)]
+    force: bool,
+    /// A name for this change: it is carried out once, also when this is called again within 24 hours
+    #[arg(long, value_name = "KEY")]
+    idempotency_key: Option<String>,
+    #[command(flatten)]
+    wait: Wait,
+}
+
+const AFTER_HELP: &str = "\
+A file is the whole truth about an app: a field that is not in it takes its default. All apps of one call go into one \
+deployment, and either all are accepted or none.
+
+The commit and the build are told to the cluster where they are known: from the variables of CircleCI, GitHub Actions, \
+GitLab CI, Buildkite and Jenkins, and from the work tree's .git. `ekiden app versions ID` shows them.";
+
+impl Deploy {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let mut wanted = match &self.plan {
+            Some(file) => Wanted::planned(session, file)?,
+            None => self.order.read(session)?,
+        };
+        if self.force {
+            wanted.body.insert("force".to_owned(), true.into());
+        }
+        let before = all(session, &wanted.ids).await?;
+        let deployed = self.send(session, &wanted).await?;
+        let id_of_it = &deployed.deployment.id;
+        let after = all(session, &wanted.ids).await?;
+
+        let mut accepted = Vec::new();
+        for id in wanted.ids {
+            let version = after.get(&id).and_then(|it| it["version"].as_str()).unwrap_or(&deployed.deployment.version);
+            let result = DeploymentResult { deployment_id: id_of_it.clone(), version: version.to_owned() };
+            let did = match (before.get(&id), after.get(&id)) {
+                _ if deployed.unchanged.contains(&id) => {
+                    accepted.push(Accepted::unchanged(id, result, None));
+                    continue;
+                }
+                (None, _) => "created",
+                // It is wanted like this already, and does not run like this yet, or not any more.
+                (Some(before), Some(after)) if before["version"] == after["version"] => {
+                    accepted.push(Accepted::unchanged(id, result, Some(id_of_it)));
+                    continue;
+                }
+                (Some(before), Some(after)) => {
+                    Self::tell(session, &id, before, after);
+                    "updated"
+                }
+                (Some(_), None) => "updated",
+            };
+            accepted.push(Accepted::new(id, result, did));
+        }
+        change::finish(session, accepted, &self.wait).await
+    }
+
+    async fn send(&self, session: &Session<'_>, wanted: &Wanted) -> Result<Deployed> {
+        let key = self.idempotency_key.clone().unwrap_or_else(random_key);
+        let request = self.order.reading.care.ask(request(&wanted.body, key));
+        let answer = session.ask::<Deployed>(request).await;
+        Ok(answer.map_err(|err| wanted.blame(err))?.0)
+    }
+
+    fn tell(session: &mut Session<'_>, id: &str, before: &Value, after: &Value) {
+        for line in diff::between(before, after) {
+            session.note(&format!("{id}  {line}"));
+        }
+    }
+}
+
+/// Asks for apps in one deployment, which is carried out once under this name.
+pub(crate) fn request(body: &Map<String, Value>, key: String) -> Request {
+    Request::post("/v3/deploy", Value::Object(body.clone()).to_string()).once(key)
+}
+
+/// A name that no other change has: what breaks on the way can be sent again, and is carried out once.
+pub(crate) fn random_key() -> String {
+    // The standard library seeds these from the system's random numbers.
+    let half = || RandomState::new().hash_one(());
+    format!("{:016x}{:016x}", half(), half())
+}
+
+/// Those of the apps that are there, as printed. An id that is none has no app; what is wrong with it, and with all
+/// else in its file, is told when the file is sent.
+async fn all(session: &Session<'_>, ids: &[String]) -> Result<BTreeMap<String, Value>> {
+    let mut found = BTreeMap::new();
+    for id in ids {
+        let request = Request::get(format!("/v2/apps{id}"));
+        match session.ask_if_there::<AppSingle>(request).await {
+            Ok(None) => {}
+            Ok(Some((_, mut value))) => {
+                found.insert(id.clone(), value["app"].take());
+            }
+            Err(err) if err.kind == Kind::Invalid => {}
+            Err(err) => return Err(err),
+        }
+    }
+    Ok(found)
+}

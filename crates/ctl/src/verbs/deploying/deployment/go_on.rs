@@ -1,0 +1,24 @@
+//! `ekiden deployment continue`.
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::Result;
+use crate::text;
+use crate::verbs::change;
+use clap::Args;
+
+/// Let a deployment that is paused go on.
+#[derive(Clone, Debug, Args)]
+pub struct GoOn {
+    /// The deployment
+    #[arg(value_parser = text::id)]
+    id: String,
+}
+
+impl GoOn {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        session.tell_empty(Request::post(format!("/v3/deployments/{}/continue", self.id), "")).await?;
+        session.note(&format!("deployment {0} goes on", self.id));
+        change::done(session, "continued")
+    }
+}

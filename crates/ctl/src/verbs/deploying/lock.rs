@@ -1,0 +1,116 @@
+//! `ekiden lock`, and what all verbs share that lock something.
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::{Error, Kind, Result};
+use crate::text;
+use clap::Args;
+use serde_json::{Value, json};
+use wire::v3;
+
+/// Keep others from changing an app, a pod, or a group and everything in it.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub struct Lock {
+    /// The app, pod or group, such as /staging; / is everything
+    #[arg(value_parser = text::id)]
+    pub(crate) id: String,
+    #[command(flatten)]
+    terms: Terms,
+}
+
+const AFTER_HELP: &str = "\
+It holds for 2 hours unless --for says otherwise, a week at most, and ends by itself. Said again by whoever has it, it \
+holds for that long from now on. What is locked is healed all the same: failed instances are replaced. Who meets it ends \
+with exit code 6, and reads who has it, why, and until when.";
+
+/// What is said of a lock when it is taken.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct Terms {
+    /// Why, for whoever meets it
+    #[arg(long, value_name = "WHY")]
+    reason: Option<String>,
+    /// For how long
+    #[arg(long = "for", value_name = "TIME", value_parser = lasts)]
+    lasts: Option<String>,
+    /// Where to read more, such as an issue or a build
+    #[arg(long, value_name = "URL")]
+    link: Option<String>,
+}
+
+/// A duration that the server will read.
+pub(crate) fn lasts(typed: &str) -> Result<String, String> {
+    wire::time::parse_duration(typed).map(|_| typed.to_owned())
+}
+
+impl Terms {
+    /// As the API takes it.
+    pub(crate) fn to_json(&self) -> Value {
+        json!({ "reason": self.reason, "for": self.lasts, "link": self.link })
+    }
+}
+
+impl Lock {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let taken = take(session, &self.id, "manual", &self.terms).await;
+        taken.map_err(|err| {
+            // Who has it already need not say it again, and the server knows who has it.
+            let is_silent = self.terms.reason.as_ref().is_none_or(|it| it.trim().is_empty());
+            if is_silent && err.violations.iter().any(|(path, _)| path == "/reason") {
+                return Error::new(Kind::Usage, "a lock needs a reason, for whoever meets it")
+                    .hint("say it by --reason");
+            }
+            err
+        })
+    }
+}
+
+/// Takes a lock or a pin, and says so.
+pub(crate) async fn take(session: &mut Session<'_>, id: &str, kind: &str, terms: &Terms) -> Result<()> {
+    let mut body = terms.to_json();
+    (body["path"], body["kind"]) = (json!(text::app_id(id)), json!(kind));
+    let (lock, value) = session.ask::<v3::Lock>(Request::post("/v3/locks", body.to_string())).await?;
+    tell(session, &lock);
+    if session.is_json() { session.json(&value) } else { Ok(()) }
+}
+
+/// Ends the lock on exactly this path, or the pins on it and inside it.
+pub(crate) async fn end(
+    session: &mut Session<'_>,
+    id: &str,
+    kind: &str,
+    refine: impl Fn(Request) -> Request,
+) -> Result<()> {
+    let path = text::app_id(id);
+    let request = Request::get("/v3/locks").with("path", &path);
+    let (list, _) = session.ask::<v3::LockList>(request).await?;
+    // Pins are on apps, so a group stands for the pins of its apps.
+    let is_inside = |it: &v3::Lock| kind == "pin" && it.path.starts_with(&format!("{path}/"));
+    let locks: Vec<_> = list.locks.iter().filter(|it| it.kind == kind && (it.path == path || is_inside(it))).collect();
+    if locks.is_empty() {
+        let what = if kind == "pin" { "pinned" } else { "locked" };
+        let err = Error::new(Kind::NotFound, format!("{path} is not {what}"));
+        let around = list.locks.iter().find(|it| it.kind == kind && it.path != path);
+        let others = around.map(|it| format!("{} is, by {}", it.path, it.owner));
+        return Err(err.hint(others.unwrap_or_else(|| "`ekiden locks` shows what is".to_owned())));
+    }
+    let did = if kind == "pin" { "unpinned" } else { "unlocked" };
+    for lock in locks {
+        session.tell_empty(refine(Request::delete(format!("/v3/locks/{}", lock.id)))).await?;
+        session.note(&format!("{}  {did}", lock.path));
+    }
+    crate::verbs::change::done(session, did)
+}
+
+/// Says who holds what until when.
+pub(crate) fn tell(session: &mut Session<'_>, lock: &v3::Lock) {
+    let what = match &lock.version {
+        Some(version) => format!("pinned to version {version}"),
+        None => "locked".to_owned(),
+    };
+    let until = match &lock.until {
+        Some(until) => format!("until {until}"),
+        None => format!("until `ekiden unpin {}`", lock.path),
+    };
+    session.note(&format!("{}  {what} by {} {until}", lock.path, lock.owner));
+}

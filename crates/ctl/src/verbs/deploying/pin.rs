@@ -1,0 +1,23 @@
+//! `ekiden pin`.
+
+use super::lock::{self, Terms};
+use crate::client::session::Session;
+use crate::error::Result;
+use crate::text;
+use clap::Args;
+
+/// Keep the definition of an app or a pod as it is, whoever deploys, until it is unpinned.
+#[derive(Clone, Debug, Args)]
+pub struct Pin {
+    /// The app or pod, such as /demo/web
+    #[arg(value_parser = text::id)]
+    pub(crate) id: String,
+    #[command(flatten)]
+    terms: Terms,
+}
+
+impl Pin {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        lock::take(session, &self.id, "pin", &self.terms).await
+    }
+}

@@ -1,0 +1,42 @@
+//! `ekiden validate`.
+
+use crate::client::session::Session;
+use crate::error::Result;
+use crate::manifest::appfile::{self, Fault};
+use crate::manifest::file::{self, Reading};
+use crate::output::table::Tone;
+use crate::text;
+use clap::Args;
+use serde_json::json;
+
+/// Check app files, without a cluster: by the rules by which a cluster reads them.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub struct Validate {
+    /// App files; `-` is stdin. Without one, the ekiden.yaml of this directory
+    #[arg(value_name = "FILE")]
+    files: Vec<String>,
+    #[command(flatten)]
+    reading: Reading,
+}
+
+const AFTER_HELP: &str = "\
+What depends on the cluster is not checked: whether there is room, whether a role exists, whether a node allows what is \
+asked for. Exit code 65 says that a file is wrong.";
+
+impl Validate {
+    pub(crate) fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let files = if self.files.is_empty() { vec![file::own(session)?] } else { self.files.clone() };
+        let mut valid = Vec::new();
+        for name in files {
+            let source = file::apps(session, &name, &self.reading)?;
+            let faults: Vec<Fault> = source.apps().iter().flat_map(appfile::check).collect();
+            file::settle(session, &source, faults, self.reading.care.lenient)?;
+            let ids: Vec<_> = source.apps().iter().map(|it| it.id.clone()).collect();
+            let said = format!("{}  {}: {}", source.file, text::count(ids.len(), "app"), ids.join(", "));
+            session.note_toned("✓ ", Tone::Good, &said);
+            valid.push(json!({ "file": source.file, "apps": ids }));
+        }
+        if session.is_json() { session.json(&valid) } else { Ok(()) }
+    }
+}

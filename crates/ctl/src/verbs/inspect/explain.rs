@@ -1,0 +1,159 @@
+//! `ekiden explain`: why something is as it is, and what to do about it.
+
+use super::status;
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::{Error, Kind, Result};
+use crate::text;
+use crate::verbs::change::evidence_lines;
+use clap::Args;
+use serde_json::{Value, json};
+use std::fmt::Write as _;
+use wire::codes::Code;
+use wire::v3::{Account, Evidence, Explanation};
+
+/// So many nodes are named; the others decline for the same reasons.
+const NODES_MAX: usize = 10;
+
+/// Why an app waits or fails, a deployment goes on, an instance ended, a node takes nothing new; what an error means.
+#[derive(Clone, Debug, Args)]
+pub struct Explain {
+    /// An app or a pod such as /demo/web, a deployment's or an instance's id, a node's name, or the code of an error
+    /// such as E0142, for which no server is asked
+    #[arg(value_name = "WHAT", value_parser = text::id)]
+    pub(crate) id: String,
+}
+
+/// What a name may be the name of.
+enum Subject {
+    /// An app or a pod, by its path.
+    App(String),
+    /// One of several things: whichever the server knows, the first of these.
+    Any(Vec<String>),
+}
+
+impl Subject {
+    fn of(typed: &str) -> Self {
+        let app = format!("/v3/apps{}/explain", text::app_id(typed));
+        // Task ids begin with the app's path, its slashes as underscores, and a dot.
+        let is_id = |it: &str| it.len() == 36 && it.bytes().all(|it| it.is_ascii_hexdigit() || it == b'-');
+        let (_, last) = typed.rsplit_once('.').unwrap_or(("", typed));
+        if typed.starts_with('/') {
+            Self::App(app)
+        } else if is_id(last) {
+            let kinds = ["deployments", "instances"];
+            Self::Any(kinds.iter().map(|kind| format!("/v3/{kind}/{typed}/explain")).collect())
+        } else {
+            Self::Any(vec![format!("/v3/nodes/{typed}/explain"), app])
+        }
+    }
+}
+
+impl Explain {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        if let Some(code) = Code::parse(&self.id) {
+            return error(session, code);
+        }
+        if self.id.strip_prefix('E').is_some_and(|it| it.parse::<u32>().is_ok()) {
+            let err = Error::new(Kind::NotFound, format!("there is no error code {}", self.id));
+            return Err(err.hint("if a server has told it, this program is older: `ekiden version` shows both"));
+        }
+        let paths = match Subject::of(&self.id) {
+            Subject::App(path) => vec![path],
+            Subject::Any(paths) => paths,
+        };
+        for path in paths {
+            let Some((answer, _)) = session.ask_if_there::<Value>(Request::get(path)).await? else { continue };
+            if session.is_json() {
+                return session.json(&answer);
+            }
+            let text = match serde_json::from_value::<Explanation>(answer.clone()) {
+                Ok(it) => app(session, &it),
+                Err(_) => account(session, &serde_json::from_value(answer).map_err(|err| odd(&err))?),
+            };
+            return session.data(&text);
+        }
+        let what = format!("there is no app, pod, deployment, instance or node `{}`", self.id);
+        Err(Error::new(Kind::NotFound, what).hint("`ekiden status` shows what there is"))
+    }
+}
+
+fn odd(err: &serde_json::Error) -> Error {
+    Error::new(Kind::Unexpected, format!("the answer is not what was expected: {err}"))
+        .hint("is this an Ekiden server, of the version of `ekiden version`?")
+}
+
+/// What an error means, and what to do.
+fn error(session: &mut Session<'_>, code: Code) -> Result<()> {
+    if session.is_json() {
+        let (title, hint, page) = (code.title(), code.hint(), code.page());
+        return session.json(&json!({ "code": code.name(), "title": title, "hint": hint, "page": page }));
+    }
+    session.data(code.page())
+}
+
+/// Everything about an app: how it is, why, what nodes lack, what would help.
+pub(crate) fn app(session: &Session<'_>, it: &Explanation) -> String {
+    let how = session.paint(status::tone(&it.how.status), &status::said(&it.how));
+    let since = text::age(session.now_ms(), &it.how.since);
+    let mut page = Page(format!("{}  {how}  since {since}\n", text::line(&it.app)));
+    if let Some(restarts) = status::restarts(session, &it.how) {
+        page.line(&format!("restarts: {restarts}"));
+    }
+    let prefix = format!("{}: ", it.app);
+    for sentence in &it.waiting {
+        page.line(sentence.strip_prefix(&prefix).unwrap_or(sentence));
+    }
+    for node in it.nodes.iter().take(NODES_MAX) {
+        page.line(&format!("{}: {}: {}", node.node, node.reason, node.detail));
+    }
+    if it.nodes.len() > NODES_MAX {
+        page.line(&format!("and {} more nodes", it.nodes.len() - NODES_MAX));
+    }
+    if let Some(closest) = &it.closest {
+        page.line(&format!("closest: {} lacks {}", closest.node, closest.lacks.join(", ")));
+    }
+    page.evidence(it.evidence.as_ref());
+    for (n, it) in it.suggestions.iter().enumerate() {
+        page.line(&format!("{}: {}", if n == 0 { "it would be placed with" } else { "or with" }, it.what));
+        if let Some(command) = &it.command {
+            page.line(&format!("  {command}"));
+        }
+    }
+    page.0
+}
+
+/// Why a deployment, an instance or a node is as it is.
+fn account(session: &Session<'_>, it: &Account) -> String {
+    let tone = match it.status.as_str() {
+        "healthy" | "succeeded" => status::tone("running"),
+        "starting" | "ending" => status::tone("deploying"),
+        other => status::tone(other),
+    };
+    let since = it.since.as_ref().map(|it| format!("  since {}", text::age(session.now_ms(), it))).unwrap_or_default();
+    let (kind, id) = (text::line(&it.kind), text::line(&it.id));
+    let mut page = Page(format!("{kind} {id}  {}{since}\n", session.paint(tone, &it.status)));
+    for it in &it.because {
+        page.line(it);
+    }
+    page.evidence(it.evidence.as_ref());
+    for it in &it.next {
+        page.line(&format!("next: {it}"));
+    }
+    page.0
+}
+
+/// Lines below a heading.
+struct Page(String);
+
+impl Page {
+    fn line(&mut self, line: &str) {
+        writeln!(self.0, "  {}", text::line(line)).expect("a String takes all");
+    }
+
+    fn evidence(&mut self, it: Option<&Evidence>) {
+        for it in it.iter().flat_map(|it| evidence_lines(it)) {
+            self.line(&it);
+        }
+    }
+}

@@ -1,0 +1,273 @@
+//! `ekiden status`: the cluster at a glance, or one app, pod or group of it. The words are the server's.
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::{Kind, Result};
+use crate::output::table::{Card, Cell, Table, Tone};
+use crate::text;
+use clap::Args;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use wire::v2::LeaderInfo;
+use wire::v3::{AppStatus, AppSummary, AppSummaryList, Node, NodeList};
+
+/// More than so many that need attention are counted, not listed; `-o wide` lists them all.
+const LISTED_MAX: usize = 30;
+
+/// How the cluster is: nodes, apps by status, and what needs attention.
+#[derive(Clone, Debug, Args)]
+pub struct Status {
+    /// Only this app or pod, such as /demo/web, or of all apps those in this group
+    #[arg(value_parser = text::id)]
+    pub(crate) id: Option<String>,
+}
+
+impl Status {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let id = self.id.as_deref().map_or_else(|| "/".to_owned(), text::app_id);
+        if id == "/" {
+            return all(session, &id).await;
+        }
+        match summary(session, &id).await {
+            Ok((app, value)) => one(session, &app, &value),
+            Err(err) if err.kind == Kind::NotFound => {
+                let is_group = in_group(session, &id).await.is_ok_and(|it| !it.is_empty());
+                if is_group { all(session, &id).await } else { Err(err) }
+            }
+            Err(err) => Err(err),
+        }
+    }
+}
+
+/// Something that needs attention.
+struct Trouble<'a> {
+    what: &'a str,
+    status: &'a str,
+    said: String,
+    since: Option<&'a str>,
+    restarts: u32,
+}
+
+impl<'a> Trouble<'a> {
+    fn of_app(it: &'a AppSummary) -> Option<Self> {
+        let AppStatus { status, since, restarts, .. } = &it.how;
+        let is_fine = matches!(status.as_str(), "running" | "deploying" | "idle" | "suspended") && !is_blocked(it);
+        let outdated = outdated(it).filter(|_| !is_blocked(it));
+        let said = outdated.as_ref().map_or_else(|| said(&it.how), |old| format!("{}; {old}", said(&it.how)));
+        (!is_fine || outdated.is_some()).then(|| Self {
+            what: &it.id,
+            status,
+            said,
+            since: Some(since),
+            restarts: *restarts,
+        })
+    }
+
+    fn of_node(it: &'a Node) -> Option<Self> {
+        let reason = it.reason.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
+        let said = format!("{}{reason}", it.status);
+        let since = it.lost_since.as_deref();
+        (it.status != "ready").then(|| Self { what: &it.name, status: &it.status, said, since, restarts: 0 })
+    }
+
+    /// What says more, and what to do.
+    fn next(&self) -> String {
+        format!("ekiden explain {}", self.what)
+    }
+}
+
+/// The cluster, and of its apps those in a group.
+async fn all(session: &mut Session<'_>, group: &str) -> Result<()> {
+    let (nodes, nodes_json) = session.ask::<NodeList>(Request::get("/v3/nodes")).await?;
+    let request = Request::get("/v3/apps");
+    let request = if group == "/" { request } else { request.with("group", group) };
+    let (apps, apps_json) = session.ask::<AppSummaryList>(request).await?;
+    let leader = session.ask_if_there::<LeaderInfo>(Request::get("/v2/leader")).await?.map(|it| it.0.leader);
+    let nodes_troubled = nodes.nodes.iter().filter_map(Trouble::of_node);
+    let troubles: Vec<_> = nodes_troubled.chain(apps.apps.iter().filter_map(Trouble::of_app)).collect();
+    if session.is_json() {
+        let attention = troubles.iter().map(|it| json!({ "id": it.what, "status": it.status, "next": it.next() }));
+        return session.json(&json!({
+            "leader": leader,
+            "nodes": nodes_json["nodes"],
+            "apps": apps_json["apps"],
+            "attention": attention.collect::<Vec<Value>>(),
+        }));
+    }
+    let mut glance = String::new();
+    let mut line = |name: &str, value: &str| {
+        writeln!(glance, "{name:<8}{}", text::line(value)).expect("a String takes all");
+    };
+    line("leader", leader.as_deref().unwrap_or("none"));
+    line("nodes", &counted(nodes.nodes.iter().map(|it| it.status.as_str())));
+    line("apps", &counted(apps.apps.iter().map(|it| it.how.status.as_str())));
+    if session.is_for_people() {
+        session.data(&glance)?;
+    }
+    if troubles.is_empty() {
+        session.note("Nothing needs attention.");
+        return Ok(());
+    }
+    if session.is_for_people() {
+        session.data("\n")?;
+    }
+    let mut table = Table::new(&["ATTENTION", "STATUS", "SINCE", "RESTARTS", "NEXT"]);
+    let n_listed = if session.is_wide() { troubles.len() } else { LISTED_MAX };
+    for it in troubles.iter().take(n_listed) {
+        let restarts = if it.restarts == 0 { "-".to_owned() } else { it.restarts.to_string() };
+        table.row(vec![
+            it.what.into(),
+            Cell::toned(&it.said, tone(it.status)),
+            it.since.map_or_else(|| "-".to_owned(), |it| session.age(it)).into(),
+            Cell::right(restarts),
+            it.next().into(),
+        ]);
+    }
+    session.table(&table, "")?;
+    if troubles.len() > n_listed {
+        session.note(&format!("and {} more: `ekiden status -o wide` lists them all", troubles.len() - n_listed));
+    }
+    Ok(())
+}
+
+/// `3: 2 ready, 1 lost`, the most first.
+fn counted<'a>(words: impl Iterator<Item = &'a str>) -> String {
+    let mut counts: Vec<(&str, usize)> = Vec::new();
+    for word in words {
+        match counts.iter_mut().find(|it| it.0 == word) {
+            Some(it) => it.1 += 1,
+            None => counts.push((word, 1)),
+        }
+    }
+    counts.sort_by(|a, b| b.1.cmp(&a.1).then(a.0.cmp(b.0)));
+    let all = counts.iter().map(|it| it.1).sum::<usize>();
+    let counts: Vec<_> = counts.iter().map(|(word, n)| format!("{n} {word}")).collect();
+    if counts.is_empty() { "none".to_owned() } else { format!("{all}: {}", counts.join(", ")) }
+}
+
+fn one(session: &mut Session<'_>, app: &AppSummary, value: &Value) -> Result<()> {
+    if session.is_json() {
+        return session.json(value);
+    }
+    let mut card = card(app);
+    let mut field = |name, value: String| card.field(name, value);
+    let now_ms = session.now_ms();
+    field("since", format!("{} ({} ago)", app.how.since, text::age(now_ms, &app.how.since)));
+    if let Some(restarts) = restarts(session, &app.how) {
+        field("restarts", restarts);
+    }
+    field("image", images(app));
+    field("version", format!("{} ({} ago)", app.version, text::age(now_ms, &app.version)));
+    if let Some(outdated) = outdated(app) {
+        field("outdated", format!("{outdated}, because the last deployment did not finish"));
+    }
+    if let Some(deployment) = &app.deployment {
+        field("deployment", deployment.clone());
+    }
+    if let Some(failure) = &app.last_failure {
+        let age = text::age(now_ms, &failure.at);
+        field("last failure", format!("{age} ago on {}: {}", failure.node, failure.message));
+    }
+    session.card(&card)?;
+    if let Some(next) = next(app) {
+        session.note(&format!("`{next}` says why, and what to do"));
+    }
+    Ok(())
+}
+
+/// The images that an app's instances run, followed by the desired one if none runs that.
+pub(crate) fn images(app: &AppSummary) -> String {
+    let (desired, running) = (app.image.as_deref().unwrap_or("-"), &app.running_images);
+    match &running[..] {
+        [] => desired.to_owned(),
+        _ if running.iter().any(|it| it == desired) => running.join(","),
+        _ => format!("{} (desired: {desired})", running.join(",")),
+    }
+}
+
+/// Describes the instances that run an earlier version although no deployment is replacing them.
+pub(crate) fn outdated(app: &AppSummary) -> Option<String> {
+    let n = app.instances.outdated as usize;
+    (n > 0 && app.deployment.is_none()).then(|| format!("{} on an old version", text::count(n, "instance")))
+}
+
+/// Whether the desired version cannot start because a job, such as its release command, has not succeeded. The status's
+/// reason names the job.
+pub(crate) fn is_blocked(app: &AppSummary) -> bool {
+    match app.how.status.as_str() {
+        "running" | "idle" => app.how.reason.is_some(),
+        "failed" => app.job.is_none(),
+        _ => false,
+    }
+}
+
+/// An app's status in a list, with a mention of instances that were left on an old version.
+pub(crate) fn list_cell(app: &AppSummary) -> Cell {
+    match outdated(app) {
+        _ if is_blocked(app) => Cell::toned(said(&app.how), Tone::Bad),
+        Some(_) => Cell::toned(format!("{} (old version)", said(&app.how)), Tone::Bad),
+        None => cell(&app.how),
+    }
+}
+
+/// What says more of an app that is not as it should be.
+pub(crate) fn next(app: &AppSummary) -> Option<String> {
+    Trouble::of_app(app).map(|it| it.next())
+}
+
+/// How apps and pods are, by id, of all in a group.
+pub(crate) async fn in_group(session: &Session<'_>, group: &str) -> Result<BTreeMap<String, AppStatus>> {
+    let request = Request::get("/v3/apps").with("group", text::app_id(group));
+    let (list, _) = session.ask::<AppSummaryList>(request).await?;
+    Ok(list.apps.into_iter().map(|it| (it.id, it.how)).collect())
+}
+
+/// An app or a pod in short, and as it was printed.
+pub(crate) async fn summary(session: &Session<'_>, id: &str) -> Result<(AppSummary, Value)> {
+    session.ask::<AppSummary>(Request::get(format!("/v3/apps{}", text::app_id(id)))).await
+}
+
+/// `/demo/web  degraded: 2 of 3  3/3 running, 2 healthy`, and no field yet.
+pub(crate) fn card(app: &AppSummary) -> Card {
+    let there = &app.instances;
+    let healthy = if there.checked { format!(", {} healthy", there.healthy) } else { String::new() };
+    Card::new(&app.id, vec![cell(&app.how), format!("{}/{} running{healthy}", there.running, there.wanted).into()])
+}
+
+/// `14, next try in 12 s`; none where there is nothing to say.
+pub(crate) fn restarts(session: &Session<'_>, how: &AppStatus) -> Option<String> {
+    let next = how.next_retry_at.as_deref().and_then(wire::time::parse);
+    let next = next.map(|it| format!("next try in {} s", it.0.saturating_sub(session.now_ms()).div_ceil(1000)));
+    let n = (how.restarts > 0).then(|| how.restarts.to_string());
+    let parts: Vec<String> = n.into_iter().chain(next).collect();
+    (!parts.is_empty()).then(|| parts.join(", "))
+}
+
+/// `waiting: memory`
+pub(crate) fn said(how: &AppStatus) -> String {
+    match &how.reason {
+        Some(reason) => format!("{}: {reason}", how.status),
+        None => how.status.clone(),
+    }
+}
+
+/// How a status looks, of an app or of a node.
+pub(crate) fn tone(status: &str) -> Tone {
+    match status {
+        "running" | "ready" => Tone::Good,
+        "deploying" | "waiting" | "delayed" => Tone::Busy,
+        "idle" | "suspended" => Tone::Muted,
+        _ => Tone::Bad,
+    }
+}
+
+/// A cell that says how an app is.
+pub(crate) fn cell(how: &AppStatus) -> Cell {
+    Cell::toned(said(how), tone(&how.status))
+}
+
+/// The same of one among others; one that came since nobody knows yet.
+pub(crate) fn cell_of(all: &BTreeMap<String, AppStatus>, id: &str) -> Cell {
+    all.get(id).map_or_else(|| "-".into(), cell)
+}

@@ -1,0 +1,16 @@
+//! `ekiden debug list`.
+
+use crate::client::session::Session;
+use crate::error::Result;
+use crate::verbs::apps::queue;
+use clap::Args;
+
+/// List the apps and pods that miss instances.
+#[derive(Clone, Debug, Args)]
+pub struct List {}
+
+impl List {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        queue::list(session, None).await.map(drop)
+    }
+}

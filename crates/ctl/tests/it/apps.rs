@@ -1,0 +1,10 @@
+//! Tests of apps and their resources.
+
+pub(crate) mod app;
+pub(crate) mod data;
+pub(crate) mod group;
+pub(crate) mod pod;
+pub(crate) mod policies;
+pub(crate) mod queue;
+pub(crate) mod secrets;
+pub(crate) mod task;

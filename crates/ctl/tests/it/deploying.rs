@@ -1,0 +1,8 @@
+//! Tests of the commands that deploy.
+
+pub(crate) mod deployment;
+pub(crate) mod files;
+pub(crate) mod init;
+pub(crate) mod locks;
+pub(crate) mod migrate;
+pub(crate) mod plan;
