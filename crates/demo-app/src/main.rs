@@ -1,7 +1,7 @@
-//! The service that the demo and the end-to-end tests deploy: a small HTTP server that says who it is and misbehaves when told to.
+//! A small HTTP server for the demo and the end-to-end tests. It reports its identity and injects faults on request.
 //!
-//! It knows nothing of Ekiden and links statically, so that an image of it needs no base image.
-//! Every connection carries one request and has a thread of its own.
+//! It does not depend on Ekiden and links statically, so its image needs no base image. Each connection gets its own
+//! thread and carries one request.
 
 mod request;
 mod trouble;
@@ -24,27 +24,27 @@ use crate::trouble::Trouble;
 const USAGE: &str = "\
 usage: demo-app [--port N] [--never-healthy] [--exit-after-ms N] [--ignore-term]
 
-  --port N            listen here; without it on 8080 if that is the mapped container port
-                      (PORT_8080 is set), else on $PORT, else on 8080
-  --never-healthy     /health answers 503 from the start; so does the environment's FAIL=1
-  --exit-after-ms N   exit with code 1 after so long
-  --ignore-term       log SIGTERM and go on
+  --port N            port to listen on; default: 8080 if that is the mapped container port
+                      (PORT_8080 is set), else $PORT, else 8080
+  --never-healthy     make /health return 503 from the start (same as FAIL=1)
+  --exit-after-ms N   exit with code 1 after N ms
+  --ignore-term       log SIGTERM and keep running
 
-  GET /                 who answers: host, version ($VERSION), instance ($MESOS_TASK_ID);
-                        counts to $STEPS before, which costs processor time
-  GET /health           200, or 503 when told to fail
+  GET /                 print host, version ($VERSION), instance ($MESOS_TASK_ID);
+                        first spins for $STEPS iterations to use CPU time
+  GET /health           200, or 503 after /fail?on=1
   GET /env              the environment as JSON
-  ANY /fail?on=1|0      makes /health fail, or well again
-  ANY /burn?seconds=N   keeps one core busy
-  ANY /memory?mib=N     takes that much more memory and keeps it
-  ANY /slow?ms=N        answers after so long
-  ANY /exit?code=N      exits
+  ANY /fail?on=1|0      make /health fail or recover
+  ANY /burn?seconds=N   keep one core busy
+  ANY /memory?mib=N     allocate and keep N more MiB
+  ANY /slow?ms=N        respond after N ms
+  ANY /exit?code=N      exit with code N
 ";
 
-/// How long a stop waits for requests that are being answered.
+/// How long shutdown waits for in-flight requests.
 const DRAIN: Duration = Duration::from_secs(5);
 
-/// A client that is slower than this to send its request or to take the answer is dropped.
+/// Read and write timeout for client connections.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(10);
 
 fn main() -> ExitCode {
@@ -71,7 +71,7 @@ fn run(args: &Args) -> io::Result<std::convert::Infallible> {
     if let Some(lifetime) = args.exit_after {
         thread::spawn(move || {
             thread::sleep(lifetime);
-            println!("exiting after {lifetime:?}, as told");
+            println!("exiting after {lifetime:?}, as requested");
             std::process::exit(1);
         });
     }
@@ -86,7 +86,7 @@ fn run(args: &Args) -> io::Result<std::convert::Infallible> {
         let stream = match listener.accept() {
             Ok((stream, _)) => stream,
             Err(err) => {
-                // Out of file descriptors, or a client that went away: the next one may fare better.
+                // Out of file descriptors, or the client disconnected. Both are transient.
                 eprintln!("accept: {err}");
                 thread::sleep(Duration::from_millis(10));
                 continue;
@@ -103,12 +103,12 @@ fn run(args: &Args) -> io::Result<std::convert::Infallible> {
     }
 }
 
-/// Answers the one request of a connection.
+/// Handles the single request of a connection.
 fn serve(mut stream: TcpStream, trouble: &Trouble) -> io::Result<()> {
     stream.set_read_timeout(Some(CLIENT_TIMEOUT))?;
     stream.set_write_timeout(Some(CLIENT_TIMEOUT))?;
     let Some(request) = Request::read(&mut BufReader::new(&stream))? else {
-        return Ok(()); // A TCP health check connects and leaves.
+        return Ok(()); // A TCP health check sends nothing.
     };
     let started = Instant::now();
     let reply = answer(&request, trouble);
@@ -141,7 +141,7 @@ fn answer(request: &Request, trouble: &Trouble) -> Reply {
         "/env" => Reply { content_type: "application/json", ..Reply::text(200, env_json(env::vars())) },
         "/fail" => with(request, "on", |on: u8| {
             trouble.fail(on != 0);
-            Reply::text(200, if on == 0 { "well again\n" } else { "failing from now on\n" })
+            Reply::text(200, if on == 0 { "healthy again\n" } else { "failing from now on\n" })
         }),
         "/burn" => with(request, "seconds", |seconds| {
             trouble::burn(Duration::from_secs(seconds));
@@ -163,11 +163,11 @@ fn answer(request: &Request, trouble: &Trouble) -> Reply {
     }
 }
 
-/// Calls `then` with the number that the query gives as `name`, or answers 400.
+/// Calls `then` with the numeric query parameter `name`, or responds with 400.
 fn with<T: std::str::FromStr>(request: &Request, name: &str, then: impl FnOnce(T) -> Reply) -> Reply {
     match request.query(name).and_then(|value| value.parse().ok()) {
         Some(value) => then(value),
-        None => Reply::text(400, format!("{}?{name}= wants a number\n", request.path)),
+        None => Reply::text(400, format!("{}?{name}= requires a number\n", request.path)),
     }
 }
 
@@ -210,10 +210,10 @@ fn quoted(text: &str) -> String {
     out
 }
 
-/// Ends the process on SIGTERM or SIGINT, once the requests in flight are answered.
+/// Exits on SIGTERM or SIGINT after in-flight requests finish.
 ///
-/// The first process of a container has no default action for these signals:
-/// without a handler every stop would last its whole grace period.
+/// PID 1 in a container has no default action for these signals, so without a handler every stop would take the full
+/// grace period.
 fn stop_on_signal(ignore_term: bool, in_flight: Arc<AtomicUsize>) -> io::Result<()> {
     let mut signals = Signals::new([SIGTERM, SIGINT])?;
     thread::spawn(move || {
@@ -233,22 +233,22 @@ fn stop_on_signal(ignore_term: bool, in_flight: Arc<AtomicUsize>) -> io::Result<
     Ok(())
 }
 
-/// What the command line and the environment ask for.
+/// Options from the command line and the environment.
 #[derive(Debug, PartialEq)]
 struct Args {
     port: u16,
     never_healthy: bool,
     exit_after: Option<Duration>,
     ignore_term: bool,
-    /// To what it counts before each answer of `/`.
+    /// Busy-loop iterations before each response to `/`.
     steps: u64,
-    /// So many lines are written each second, whatever else happens.
+    /// Log lines to write per second.
     lines_per_s: u32,
 }
 
 impl Args {
     fn parse(mut args: impl Iterator<Item = String>, env: impl Fn(&str) -> Option<String>) -> Result<Self, String> {
-        // In a bridge network `PORT` is the host's port; `PORT_8080` says that 8080 is the one behind it.
+        // On a bridge network `PORT` is the host port, and `PORT_8080` is set if it maps to 8080.
         let port = if env("PORT_8080").is_some() { None } else { env("PORT") };
         let mut parsed = Self {
             port: port.map_or(Ok(8080), |port| number("PORT", Some(port)))?,
@@ -275,14 +275,14 @@ impl Args {
 }
 
 fn number<T: std::str::FromStr>(name: &str, value: Option<String>) -> Result<T, String> {
-    value.and_then(|value| value.parse().ok()).ok_or_else(|| format!("{name} wants a number"))
+    value.and_then(|value| value.parse().ok()).ok_or_else(|| format!("{name} requires a number"))
 }
 
 struct Reply {
     status: u16,
     content_type: &'static str,
     body: String,
-    /// Exit with this code once the answer is sent.
+    /// Exit with this code after sending the response.
     exit: Option<i32>,
 }
 
@@ -302,7 +302,7 @@ impl Reply {
     }
 }
 
-/// Counts one request as in flight for as long as it lives.
+/// Guard that counts a request as in flight until dropped.
 struct InFlight(Arc<AtomicUsize>);
 
 impl InFlight {
@@ -333,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn the_port_is_the_flag_then_the_mapped_one_then_the_hosts() {
+    fn port_precedence_is_flag_then_mapping_then_host_port() {
         assert_eq!(parse(&[], &[]).unwrap().port, 8080);
         assert_eq!(parse(&[], &[("PORT", "31007")]).unwrap().port, 31007);
         assert_eq!(parse(&[], &[("PORT", "31007"), ("PORT_8080", "31007")]).unwrap().port, 8080);
@@ -343,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn health_follows_what_it_is_told() {
+    fn fail_endpoint_toggles_health() {
         let trouble = Trouble::new(false, 0);
         assert_eq!(get("/health", &trouble).status, 200);
         assert_eq!(get("/fail?on=1", &trouble).status, 200);
@@ -354,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_number_and_an_unknown_page_are_refused() {
+    fn rejects_missing_number_and_unknown_path() {
         let trouble = Trouble::new(false, 0);
         for target in ["/burn", "/memory?mib=x", "/slow?seconds=1", "/exit?code="] {
             assert_eq!(get(target, &trouble).status, 400, "{target}");

@@ -1,11 +1,11 @@
-//! As much of an HTTP request as the demo needs: its first line.
+//! A minimal HTTP request parser that keeps only the request line.
 
 use std::io::{self, BufRead, Read};
 
-/// No head may be longer; a longer one is an error.
+/// Maximum size of the request line and headers.
 const HEAD_BYTES_MAX: u64 = 64 * 1024;
 
-/// The method and target of a request; the rest is read and forgotten.
+/// The method and target of a request. Headers and body are discarded.
 #[derive(Debug)]
 pub(crate) struct Request {
     pub(crate) method: String,
@@ -14,7 +14,7 @@ pub(crate) struct Request {
 }
 
 impl Request {
-    /// Reads up to the end of the headers. `None` where the client sent nothing.
+    /// Reads a request. Returns `None` if the client sent nothing.
     pub(crate) fn read(input: &mut impl BufRead) -> io::Result<Option<Self>> {
         let mut input = input.take(HEAD_BYTES_MAX);
         let mut first = String::new();
@@ -32,26 +32,26 @@ impl Request {
         let mut header = String::new();
         while input.read_line(&mut header)? > 0 {
             if header.trim_end().is_empty() {
-                // Closing with a body unread would reset the connection under the answer.
+                // Closing with an unread body would reset the connection and lose the response.
                 io::copy(&mut input.into_inner().take(body_bytes), &mut io::sink())?;
                 return Ok(Some(request));
             }
             if let Some((name, value)) = header.split_once(':')
                 && name.eq_ignore_ascii_case("content-length")
             {
-                body_bytes = value.trim().parse().map_err(|_| malformed("Content-Length is no number"))?;
+                body_bytes = value.trim().parse().map_err(|_| malformed("Content-Length is not a number"))?;
             }
             header.clear();
         }
-        Err(malformed("the headers have no end"))
+        Err(malformed("unterminated headers"))
     }
 
-    /// Returns the path with its query, as it was asked for.
+    /// Returns the path and query as received.
     pub(crate) fn target(&self) -> String {
         if self.query.is_empty() { self.path.clone() } else { format!("{}?{}", self.path, self.query) }
     }
 
-    /// Returns the value of a query parameter, not decoded: the demo's are numbers.
+    /// Returns a query parameter without decoding it; all of the demo's parameters are numbers.
     pub(crate) fn query(&self, name: &str) -> Option<&str> {
         self.query
             .split('&')
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_sent_is_no_request_and_half_a_head_is_an_error() {
+    fn empty_input_is_none_and_truncated_head_is_an_error() {
         assert!(Request::read(&mut "".as_bytes()).unwrap().is_none());
         assert!(Request::read(&mut "GET\r\n\r\n".as_bytes()).is_err());
         assert!(Request::read(&mut "GET / HTTP/1.1\r\nHost: a\r\n".as_bytes()).is_err());

@@ -1,4 +1,4 @@
-//! The ways in which the service misbehaves when told to.
+//! Faults that the service injects on request.
 
 use std::io::Write;
 use std::sync::Mutex;
@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// What this process was told to do badly.
+/// The faults that are currently enabled.
 pub(crate) struct Trouble {
     failing: AtomicBool,
-    /// To what it counts for each answer.
+    /// Busy-loop iterations per response.
     steps: u64,
     held: Mutex<Vec<Vec<u8>>>,
 }
@@ -27,24 +27,24 @@ impl Trouble {
         self.failing.store(on, Ordering::SeqCst);
     }
 
-    /// Does what each answer shall cost: the same work, however busy the machine is.
+    /// Does a fixed amount of CPU work, independent of host load.
     pub(crate) fn work(&self) {
         for step in 0..self.steps {
             std::hint::black_box(step);
         }
     }
 
-    /// Takes that much more memory for good and returns how much is held, in MiB.
+    /// Allocates `mib` more MiB permanently and returns the total held, in MiB.
     pub(crate) fn take_memory(&self, mib: usize) -> usize {
-        let mut held = self.held.lock().expect("no holder panics");
+        let mut held = self.held.lock().expect("lock is not poisoned");
         for _ in 0..mib {
-            held.push(vec![1; 1024 * 1024]); // Not zero: untouched pages would cost nothing.
+            held.push(vec![1; 1024 * 1024]); // Non-zero, so that the pages are resident.
         }
         held.len()
     }
 }
 
-/// Keeps one core busy for so long, beside everything else.
+/// Keeps one core busy for `time` on a background thread.
 pub(crate) fn burn(time: Duration) {
     let until = Instant::now() + time;
     thread::spawn(move || {
@@ -54,7 +54,7 @@ pub(crate) fn burn(time: Duration) {
     });
 }
 
-/// Writes so many lines each second, for good: in ten parts, as programs do that keep back what they write.
+/// Writes `lines_per_s` lines per second forever, in ten batches, like a program with buffered output.
 pub(crate) fn write(lines_per_s: u32) {
     thread::spawn(move || {
         let (begun, mut written) = (Instant::now(), 0_u64);

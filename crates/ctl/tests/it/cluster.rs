@@ -1,10 +1,10 @@
-//! What a user sees of the cluster: nodes, the leader, versions.
+//! Tests of the cluster commands: nodes, leader and versions.
 
 use crate::fake::{Fake, User, check};
 use serde_json::json;
 
 #[tokio::test]
-async fn node_list_shows_what_is_left() {
+async fn node_list_shows_resource_usage() {
     let node = |name: &str, status: &str, reason: Option<&str>| {
         json!({
             "name": name, "address": "10.0.0.7", "status": status, "reason": reason,
@@ -39,7 +39,7 @@ vm-2  degraded  0.3/4  96M/15.6G          3  10.0.0.7  0M/97.7G  3/1000  agent=0
 }
 
 #[tokio::test]
-async fn node_list_says_what_kind_of_machine_each_is_where_somebody_has_said_so() {
+async fn node_list_shows_profile_and_price_when_set() {
     let node = |name: &str, attributes: serde_json::Value| {
         json!({
             "name": name, "address": "10.0.0.7", "status": "ready",
@@ -62,7 +62,7 @@ vm-2  ready   0.3/4  96M/15.6G          3  10.0.0.7
 }
 
 #[tokio::test]
-async fn orphans_are_listed_and_removed_by_the_ends_of_their_ids() {
+async fn orphans_are_listed_and_removed_by_id_suffix() {
     let orphan = |n: u32, removing: bool| {
         json!({
             "id": format!("12345678-9abc-8000-8000-00000c00000{n}"), "node": "vm-1", "app": "/demo/web",
@@ -106,11 +106,11 @@ error: there is no orphan `c000009`
     let no = User { stdin: "n\n".to_owned(), ..User::at_terminal() };
     let asked = fake.run_as(&no, "orphan remove --all").await;
     assert!(asked.contains("1 of them runs") && asked.ends_with("-- exit 130\n"), "{asked}");
-    assert_eq!(fake.changes().len(), 1, "nothing but what was named is removed");
+    assert_eq!(fake.changes().len(), 1, "only the named orphan is removed");
 }
 
 #[tokio::test]
-async fn orphans_are_adopted_after_a_word_on_what_that_does() {
+async fn orphan_adopt_previews_its_effect() {
     let orphan = |n: u32, app: &str| {
         json!({
             "id": format!("12345678-9abc-8000-8000-00000c00000{n}"), "node": "vm-1", "app": app, "madeBy": "vm-1",
@@ -153,7 +153,7 @@ async fn orphans_are_adopted_after_a_word_on_what_that_does() {
     let no = User { stdin: "n\n".to_owned(), ..User::at_terminal() };
     let asked = fake.run_as(&no, "orphan adopt --all").await;
     assert!(asked.contains("Adopt 2 orphans?") && asked.ends_with("-- exit 130\n"), "{asked}");
-    assert_eq!(fake.changes().len(), 1, "who says no adopts none");
+    assert_eq!(fake.changes().len(), 1, "declining the prompt adopts nothing");
 
     let fake = Fake::new().on("GET /v3/orphans", 200, orphans).on("GET /v3/orphans/adoption", 200, mixed.clone()).on(
         "POST /v3/orphans/adoption",
@@ -176,7 +176,7 @@ error: 2 orphans not adopted
 }
 
 #[tokio::test]
-async fn silent_nodes_are_given_up_when_somebody_says_so() {
+async fn breaker_force_marks_unresponsive_nodes_lost() {
     let closed = json!({ "open": false, "nNodes": 5, "nInstances": 0 });
     let open = json!({
         "open": true, "since": "2026-11-21T05:20:00.000Z", "silent": ["vm-1", "vm-2", "vm-3"], "nNodes": 5,
@@ -215,7 +215,7 @@ async fn silent_nodes_are_given_up_when_somebody_says_so() {
 }
 
 #[tokio::test]
-async fn the_leader_is_shown_and_abdicates() {
+async fn leader_is_shown_and_steps_down() {
     let fake = Fake::new()
         .once("GET /v2/leader", 200, json!({ "leader": "10.0.0.1:8080" }))
         .on("GET /v2/leader", 404, json!({ "message": "There is no leader" }))
@@ -296,7 +296,7 @@ no server answers at http://fake
     );
 }
 
-/// Two apps on two nodes, one of which does not answer.
+/// Stats of two apps on two nodes, with a notice about a third node that did not respond.
 fn stats() -> serde_json::Value {
     let instance = |app: &str, n: u32, node: &str, cpus: f64, mem_mib: u64| {
         json!({
@@ -318,7 +318,7 @@ fn stats() -> serde_json::Value {
 }
 
 #[tokio::test]
-async fn top_shows_what_uses_most() {
+async fn top_sorts_by_usage() {
     let fake = Fake::new().on("GET /v3/stats", 200, stats());
     check(
         &fake.run("top").await,
@@ -346,7 +346,7 @@ INSTANCE      NODE      CPUS      MEM  NET IN  NET OUT  WAITS
 }
 
 #[tokio::test]
-async fn top_of_nodes_is_what_their_instances_use_of_them() {
+async fn top_nodes_sums_instance_usage() {
     let node = |name: &str| {
         json!({
             "name": name, "address": "10.0.0.7", "status": "ready",
@@ -370,7 +370,7 @@ vm-3          0  0.00/4   0B/15.6G    0B/s     0B/s     0%
 }
 
 #[tokio::test]
-async fn top_of_what_is_not_there_says_so() {
+async fn top_reports_unknown_id() {
     let nothing = json!({ "message": "there is none" });
     let fake = Fake::new()
         .on("GET /v3/stats", 200, stats())
@@ -389,7 +389,7 @@ async fn top_of_what_is_not_there_says_so() {
 }
 
 #[tokio::test]
-async fn a_lost_node_is_forgotten() {
+async fn removes_lost_node() {
     let fake = Fake::new().once("DELETE /v3/nodes/vm-2", 204, "").on(
         "DELETE /v3/nodes/vm-2",
         409,
@@ -409,7 +409,7 @@ error: Node 'vm-2' is alive
 }
 
 #[tokio::test]
-async fn the_doctor_says_what_is_wrong_and_what_helps() {
+async fn doctor_reports_problems_and_fixes() {
     let state = json!({
         "id": 1, "version": "0.1.0", "time": "2026-11-21T05:24:52.000Z", "clockAheadMs": 0, "term": 3, "applied": 42,
         "behind": 0, "dataDir": "/data", "diskFree": 20480, "diskSize": 40960, "diskFull": false,
@@ -457,7 +457,7 @@ error: one thing is wrong
 }
 
 #[tokio::test]
-async fn a_node_is_drained_after_it_was_said_what_goes_where() {
+async fn drain_prints_plan_first() {
     let node = |n: u32| {
         json!({
             "name": "vm-1", "address": "10.0.0.7", "status": "draining",
@@ -509,7 +509,7 @@ error: 1 instance of vm-1 cannot move
 }
 
 #[tokio::test]
-async fn instances_move_after_it_was_said_which_and_why() {
+async fn rebalance_prints_plan_first() {
     let (to, why) = ("vm-3", "vm-1 is 62 % full, and vm-3 will be 12 %");
     let plan = json!({
         "moving": 0,
@@ -536,7 +536,7 @@ async fn instances_move_after_it_was_said_which_and_why() {
     );
     check(&fake.run("rebalance").await, "-- stderr\n✓ no instance would be much better off elsewhere\n-- exit 0\n");
     check(&fake.run("rebalance --cancel").await, "-- stderr\nnothing more moves\n-- exit 0\n");
-    // What stays although it would be better off elsewhere is said by the exit code too.
+    // The exit code also reports instances that should move but cannot.
     let fake = Fake::new().on("GET /v3/rebalance", 200, plan).on("POST /v3/rebalance", 200, left(1));
     let stuck = fake.run("rebalance --yes").await;
     assert!(stuck.ends_with("  hint: say it once more: `ekiden rebalance`\n-- exit 8\n"), "{stuck}");

@@ -1,4 +1,4 @@
-//! What a user sees of clusters by name, and of servers that are reached by TLS.
+//! Tests of contexts and TLS connections.
 
 use crate::fake::{Fake, User, check};
 use serde_json::json;
@@ -11,12 +11,12 @@ use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-/// A CA, and a server of it that is called `localhost`.
+/// Returns the path of a test certificate: the CA, or its server certificate for `localhost`.
 fn certificate(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../agent/src/fetch/testdata").join(name)
 }
 
-/// Speaks TLS for a server that does not, as load balancers do; returns its URL.
+/// Starts a TLS-terminating proxy in front of `fake` and returns its URL.
 async fn speaking_tls(fake: &Fake) -> String {
     let certificates = CertificateDer::pem_file_iter(certificate("server.pem")).unwrap();
     let certificates = certificates.collect::<Result<Vec<_>, _>>().unwrap();
@@ -32,7 +32,7 @@ async fn speaking_tls(fake: &Fake) -> String {
             let (acceptor, behind) = (acceptor.clone(), behind.clone());
             tokio::spawn(async move {
                 let Ok(mut stream) = acceptor.accept(stream).await else { return };
-                let mut behind = TcpStream::connect(behind).await.expect("it is there");
+                let mut behind = TcpStream::connect(behind).await.expect("the fake server is listening");
                 let _ = tokio::io::copy_bidirectional(&mut stream, &mut behind).await;
             });
         }
@@ -41,7 +41,7 @@ async fn speaking_tls(fake: &Fake) -> String {
 }
 
 #[tokio::test]
-async fn a_server_behind_tls_is_known_by_a_ca_of_ones_own() {
+async fn trusts_server_with_custom_ca() {
     let fake = Fake::new().on("GET /v2/tasks", 200, json!({ "tasks": [] }));
     let url = speaking_tls(&fake).await;
     let ca = certificate("ca.pem");
@@ -61,7 +61,7 @@ async fn a_server_behind_tls_is_known_by_a_ca_of_ones_own() {
 }
 
 #[tokio::test]
-async fn a_person_says_once_whether_an_authority_is_the_right_one() {
+async fn context_add_confirms_unknown_ca_once() {
     let dir = tempfile::tempdir().unwrap();
     let url = speaking_tls(&Fake::new().on("GET /v2/tasks", 200, json!({ "tasks": [] }))).await;
     let add = format!("context add prod {url}");
@@ -85,7 +85,7 @@ async fn a_person_says_once_whether_an_authority_is_the_right_one() {
 }
 
 #[tokio::test]
-async fn events_are_read_from_behind_tls_where_the_leader_is_not_reached() {
+async fn reads_events_through_tls_proxy_when_leader_is_unreachable() {
     let event = json!({ "type": "a", "at": "x", "message": "y" });
     let event = format!("event: a\r\nid: 4-0-0\r\ndata: {event}\r\n\r\n");
     let fake =
@@ -96,7 +96,7 @@ async fn events_are_read_from_behind_tls_where_the_leader_is_not_reached() {
 }
 
 #[tokio::test]
-async fn clusters_are_known_by_name() {
+async fn manages_named_contexts() {
     let dir = tempfile::tempdir().unwrap();
     let (dev, prod) = (Fake::new(), Fake::new().on("GET /v2/tasks", 200, json!({ "tasks": [] })));
     let user = User { dir: dir.path().to_owned(), ..User::default() };

@@ -1,10 +1,10 @@
-//! What a user sees of events.
+//! Tests of `ekiden events`.
 
 use crate::fake::wire::*;
 use crate::fake::{Fake, User, check};
 use serde_json::{Value, json};
 
-/// Events as a server sends them.
+/// Encodes events as a server-sent event stream.
 fn frames(events: &[(&str, Value)]) -> String {
     let frame = |(id, data): &(&str, Value)| {
         let name = data["type"].as_str().unwrap_or_default();
@@ -56,7 +56,7 @@ older events are no longer kept
 }
 
 #[tokio::test]
-async fn events_are_followed_over_the_end_of_a_stream() {
+async fn follow_resumes_after_stream_ends() {
     let fake = Fake::new()
         .once("GET /v3/events?follow=true", 200, frames(&[("4-0-0", event("a", V1))]))
         .once("GET /v3/events?follow=true", 503, json!({ "message": "no leader" }))
@@ -87,7 +87,7 @@ GET /v3/events?follow=true behind 5-0-0",
 }
 
 #[tokio::test]
-async fn events_need_a_server_that_has_them() {
+async fn reports_server_errors() {
     let fake = Fake::new().on("GET /v3/events", 400, json!({ "message": "Last-Event-ID must be an id" }));
     check(
         &fake.run("events --after x").await,

@@ -1,11 +1,11 @@
-//! What holds for every verb: words, questions, JSON, pipes.
+//! Behaviour common to all commands: aliases, prompts, JSON output and pipes.
 
 use crate::fake::wire::*;
 use crate::fake::{Fake, User, check, check_started};
 use serde_json::json;
 
 #[tokio::test]
-async fn the_words_of_the_dcos_cli_are_understood() {
+async fn accepts_dcos_cli_spellings() {
     let fake = Fake::new()
         .on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 3, V1)))
         .on("PUT /v2/apps/demo/web?force=true", 200, accepted(V2))
@@ -93,7 +93,7 @@ DELETE /v2/apps/demo/web/tasks/demo_web.12345678-9abc-8000-8000-00000c000001?wip
 }
 
 #[tokio::test]
-async fn a_person_is_asked_before_something_ends() {
+async fn prompts_before_destructive_command() {
     let fake = Fake::new().on("DELETE /v2/apps/demo/web", 200, accepted(V2));
     let no = User { stdin: "n\n".to_owned(), ..User::at_terminal() };
     check(
@@ -115,9 +115,9 @@ Remove /demo/web and all its instances? [y/N] error: nothing was done
 }
 
 #[tokio::test]
-async fn json_is_what_the_server_says() {
+async fn json_output_is_the_server_response() {
     let fake = Fake::new().on("GET /v2/apps", 200, json!({ "apps": [{ "later": 1 }] }));
-    // A field that this program does not know is passed on; one that it needs is missed.
+    // Unknown fields pass through; a missing required field is an error.
     check(
         &fake.run("app list -o json").await,
         "
@@ -161,7 +161,7 @@ error: the answer is not what was expected: missing field `id`
 }
 
 #[tokio::test]
-async fn a_request_says_who_asks() {
+async fn requests_carry_the_user_name() {
     let fake = Fake::new().on("GET /v2/tasks", 200, json!({ "tasks": [] }));
     fake.run("task list").await;
     let anna = User { name: Some("anna".to_owned()), ..User::default() };
@@ -173,7 +173,7 @@ async fn a_request_says_who_asks() {
 }
 
 #[tokio::test]
-async fn scripts_of_shells_ask_this_program() {
+async fn completion_scripts_call_the_binary() {
     for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
         let script = Fake::new().run(&format!("completions {shell}")).await;
         assert!(
@@ -184,7 +184,7 @@ async fn scripts_of_shells_ask_this_program() {
 }
 
 #[tokio::test]
-async fn every_verb_has_a_manual_page() {
+async fn every_command_has_a_man_page() {
     let page = Fake::new().run("man app scale").await;
     assert!(page.contains(".TH") && page.contains("Set the number of instances"), "{page}");
     let dir = tempfile::tempdir().unwrap();
@@ -198,7 +198,7 @@ async fn every_verb_has_a_manual_page() {
 }
 
 #[tokio::test]
-async fn a_closed_pipe_ends_quietly() {
+async fn closed_pipe_exits_quietly() {
     struct Closed;
     impl std::io::Write for Closed {
         fn write(&mut self, _: &[u8]) -> std::io::Result<usize> {
@@ -212,7 +212,7 @@ async fn a_closed_pipe_ends_quietly() {
     check(&fake.run_into(Box::new(Closed), "task list").await, "-- exit 0\n");
 }
 
-/// The verbs that take ids, as words.
+/// Returns the commands that take ids, each as a list of words.
 fn verbs_of_ids(command: &clap::Command, words: &[String]) -> Vec<Vec<String>> {
     let below = command.get_subcommands().flat_map(|it| {
         let words = [words, &[it.get_name().to_owned()]].concat();
@@ -223,7 +223,7 @@ fn verbs_of_ids(command: &clap::Command, words: &[String]) -> Vec<Vec<String>> {
 }
 
 #[test]
-fn an_empty_id_never_names_the_root_or_all() {
+fn rejects_empty_id() {
     let grammar = ctl::grammar("ekiden");
     let verbs = verbs_of_ids(&grammar, &["ekiden".to_owned()]);
     assert!(verbs.len() > 30, "{verbs:?}");
@@ -235,7 +235,7 @@ fn an_empty_id_never_names_the_root_or_all() {
 }
 
 #[test]
-fn a_number_of_instances_is_a_whole_one() {
+fn instance_count_must_be_an_integer() {
     for typed in ["x", "-1", "1.5", "99999999999"] {
         let line = ["ekiden", "app", "scale", "/demo/web", typed];
         let err = ctl::grammar("ekiden").try_get_matches_from(line).unwrap_err().to_string();

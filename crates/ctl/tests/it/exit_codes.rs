@@ -1,4 +1,4 @@
-//! Each exit code of `docs/cli.md`, by what leads to it; and what is said besides.
+//! One test for each documented exit code, including the output that comes with it.
 
 use crate::fake::wire::*;
 use crate::fake::{Fake, User, check};
@@ -6,14 +6,14 @@ use serde_json::{Value, json};
 use std::io::Write as _;
 use std::time::Duration;
 
-/// A file with the demo's app.
+/// Writes `content` to a temporary file.
 fn file(content: &str) -> tempfile::NamedTempFile {
-    let mut file = tempfile::NamedTempFile::new().expect("a file");
-    file.write_all(content.as_bytes()).expect("a disk with room");
+    let mut file = tempfile::NamedTempFile::new().expect("create temp file");
+    file.write_all(content.as_bytes()).expect("write temp file");
     file
 }
 
-/// Deploys an app of this content; its file is called `web.json` in what is seen.
+/// Deploys an app file with this content. The returned output calls the file `web.json`.
 async fn deploy(fake: &Fake, user: &User, content: &str, options: &str) -> String {
     let file = file(content);
     let path = file.path().to_str().expect("UTF-8");
@@ -22,7 +22,7 @@ async fn deploy(fake: &Fake, user: &User, content: &str, options: &str) -> Strin
 
 const WEB: &str = r#"{"id": "/demo/web", "instances": 3}"#;
 
-/// A cluster that takes the update of the demo's app, and whose deployment then looks like this.
+/// A cluster that accepts an update of the demo app and then reports these deployment states in order.
 fn updating(looks: Vec<Value>) -> Fake {
     let mut fake = Fake::new()
         .once("GET /v2/apps/demo/web", 200, single(&serving("/demo/web", 2, 2, V1)))
@@ -171,7 +171,7 @@ POST /v3/deploy?strict=true {"apps":[{"id":"/demo/web"},{"id":"/demo/db"}]}"#,
 }
 
 #[tokio::test]
-async fn exit_1_when_the_answer_makes_no_sense() {
+async fn exit_1_on_unexpected_response() {
     let fake = Fake::new().on("GET /v2/tasks", 200, "<html>");
     check(
         &fake.run("task list").await,
@@ -197,7 +197,7 @@ error: a defect
 }
 
 #[tokio::test]
-async fn exit_3_when_an_instance_fails_and_nobody_wants_to_wait() {
+async fn exit_3_when_an_instance_fails_with_fail_fast() {
     let mut app = serving("/demo/web", 3, 0, V2);
     app["lastTaskFailure"] = json!({
         "appId": "/demo/web", "host": "vm-2", "message": "no such image: ekiden-demo:9", "state": "TASK_FAILED",
@@ -233,7 +233,7 @@ fn with_evidence(mut deployment: serde_json::Value) -> serde_json::Value {
 }
 
 #[tokio::test]
-async fn exit_3_with_the_last_lines_when_the_deployment_failed() {
+async fn exit_3_with_last_log_lines_when_deployment_fails() {
     let failed = with_evidence(deployment("failed", 0, 2, &["no progress for 10 s; /demo/web: 1 to launch"]));
     check(
         &deploy(&updating(vec![failed.clone()]), &User::default(), WEB, "--wait").await,
@@ -263,7 +263,7 @@ error: /demo/web: the deployment failed
 }
 
 #[tokio::test]
-async fn exit_4_when_the_time_is_over() {
+async fn exit_4_on_timeout() {
     let reasons = ["/demo/web: 2 to launch; delayed for 12 s more after 3 failures"];
     let fake = updating(vec![deployment("running", 1, 2, &reasons)]);
     check(&deploy(&fake, &User::default(), WEB, "--wait --timeout 0s").await, "
@@ -280,11 +280,11 @@ error: /demo/web is not done after 0.0 s; the deployment goes on
 }
 
 #[tokio::test]
-async fn exit_4_too_when_it_is_asked_for_once_more_and_hangs_still() {
+async fn exit_4_when_repeated_request_finds_stuck_deployment() {
     let mut app = serving("/demo/web", 3, 0, V1);
     app["deployments"] = json!([{ "id": ID }]);
     let hangs = deployment("running", 0, 2, &["/demo/web: 3 to launch; no node takes one"]);
-    // What the request itself opens has nothing to do and is done at once; it is not the one to wait for.
+    // The request's own deployment is a no-op and finishes immediately. The command must wait for the earlier one.
     let answer = json!({ "version": V1, "deploymentId": "12345678-9abc-8000-8000-0000ff000000" });
     for (change, words, answer) in [
         ("POST /v3/deploy?strict=true", "deploy", deployed(&[])),
@@ -368,7 +368,7 @@ error: An app with id [/demo/web] already exists.
 }
 
 #[tokio::test]
-async fn exit_8_when_no_node_takes_it() {
+async fn exit_8_when_no_node_fits() {
     let reasons = ["/demo/web: 2 to launch; no node takes one: InsufficientMemory on 2"];
     for options in ["--timeout 0s", "--fail-fast"] {
         let fake = Fake::new()
@@ -388,7 +388,7 @@ error: /demo/web: no node takes what is wanted; the deployment goes on and waits
 }
 
 #[tokio::test]
-async fn exit_9_when_it_was_overtaken_or_cancelled() {
+async fn exit_9_when_superseded_or_cancelled() {
     let mut superseded = deployment("superseded", 0, 0, &[]);
     superseded["by"] = json!("the-other");
     check(
@@ -546,7 +546,7 @@ error: cannot read /nowhere/web.json: No such file or directory (os error 2)
 }
 
 #[tokio::test]
-async fn exit_69_when_no_server_answers() {
+async fn exit_69_when_no_server_responds() {
     let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let seen = User::default().run(&format!("http://{closed}"), "app list").await;
     check(
@@ -573,10 +573,10 @@ error: Could not determine the current leader
 }
 
 #[tokio::test]
-async fn exit_69_with_what_the_last_member_says_when_the_others_are_gone() {
+async fn exit_69_reports_last_server_error_after_quorum_loss() {
     let closed = || {
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
-        format!("http://{}", listener.local_addr().expect("an address"))
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("bind a port");
+        format!("http://{}", listener.local_addr().expect("local address"))
     };
     let no_leader = json!({ "message": "Could not determine the current leader" });
     let fake = Fake::new().on("GET /v2/tasks", 502, &no_leader).on("DELETE /v2/leader", 502, &no_leader);
@@ -597,7 +597,7 @@ error: Could not determine the current leader
 }
 
 #[tokio::test]
-async fn exit_75_when_it_may_go_later() {
+async fn exit_75_on_temporary_failure() {
     let fake =
         Fake::new().with_header("GET /v2/tasks", 503, "Retry-After: 2", json!({ "message": "too many requests" }));
     check(
@@ -613,7 +613,7 @@ error: too many requests
 }
 
 #[tokio::test]
-async fn exit_77_when_the_token_does_not_do() {
+async fn exit_77_when_token_is_rejected() {
     let no = json!({ "message": "there is no such token, or it is not good any more" });
     let fake = Fake::new().on("GET /v2/tasks", 401, no);
     check(
@@ -644,7 +644,7 @@ error: interrupted; the deployment goes on
 }
 
 #[tokio::test]
-async fn the_second_server_is_asked_when_the_first_is_down() {
+async fn falls_back_to_second_server() {
     let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let fake = Fake::new().on("GET /v2/tasks", 200, json!({ "tasks": [] }));
     let seen = User::default().run(&format!("http://{closed},{}", fake.url()), "task list").await;
@@ -659,7 +659,7 @@ There are no tasks.
 }
 
 #[tokio::test]
-async fn a_leaderless_moment_does_not_end_the_watch() {
+async fn watch_survives_leader_election() {
     let path = format!("GET /v3/deployments/{ID}");
     let fake = Fake::new()
         .once(&path, 503, json!({ "message": "no leader" }))
@@ -678,7 +678,7 @@ async fn a_leaderless_moment_does_not_end_the_watch() {
 }
 
 #[tokio::test]
-async fn a_silent_job_has_a_heartbeat() {
+async fn prints_heartbeat_when_progress_stalls() {
     let user = User {
         heartbeat: Some(Duration::from_millis(20)),
         interrupts_after: Some("3 failures\n05:24:52Z  still"),
@@ -692,7 +692,7 @@ async fn a_silent_job_has_a_heartbeat() {
 }
 
 #[tokio::test]
-async fn a_terminal_is_drawn_over() {
+async fn redraws_progress_on_a_terminal() {
     let looks = vec![deployment("running", 1, 2, &["/demo/web: waits"]), deployment("succeeded", 3, 0, &[])];
     let seen = deploy(&updating(looks), &User::at_terminal(), WEB, "--wait").await;
     check(

@@ -1,4 +1,4 @@
-//! What a user sees who logs in and out.
+//! Tests of `ekiden login` and `ekiden logout`.
 
 use crate::fake::{Fake, User, check};
 use serde_json::{Value, json};
@@ -22,7 +22,7 @@ const BEGIN: &str = "POST /v3/login/device";
 const LOOK: &str = "POST /v3/login/device/look";
 
 #[tokio::test]
-async fn who_logs_in_is_known_to_the_cluster_of_that_context_until_he_logs_out() {
+async fn login_is_stored_per_context_until_logout() {
     let dir = tempfile::tempdir().unwrap();
     let user = User { dir: dir.path().to_owned(), ..User::default() };
     let who =
@@ -30,7 +30,7 @@ async fn who_logs_in_is_known_to_the_cluster_of_that_context_until_he_logs_out()
     let fake = Fake::new()
         .on(BEGIN, 200, begun())
         .once(LOOK, 202, json!({ "intervalSeconds": 0 }))
-        // Its leader has changed meanwhile.
+        // A leader election during the login.
         .once(LOOK, 502, json!({ "message": "Could not determine the current leader" }))
         .on(LOOK, 200, done())
         .on("GET /v3/session", 200, who)
@@ -66,7 +66,7 @@ You are anna@pay.example, deployer of /pay, until 2026-11-21T17:24:52.000Z
 }
 
 #[tokio::test]
-async fn who_is_not_let_in_is_told_why() {
+async fn denied_login_reports_reason() {
     let dir = tempfile::tempdir().unwrap();
     let user = User { dir: dir.path().to_owned(), ..User::default() };
     let problem = json!({
@@ -94,7 +94,7 @@ error E0139: 'anna@pay.example' may do nothing here: no role is for his groups '
 }
 
 #[tokio::test]
-async fn a_token_that_was_made_for_somebody_is_not_logged_out() {
+async fn logout_rejects_api_token() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("token"), "ekiden_ci").unwrap();
     let user = User { dir: dir.path().to_owned(), ..User::default() };

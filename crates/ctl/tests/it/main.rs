@@ -1,4 +1,4 @@
-//! What a user sees of each verb: stdout, stderr and exit code, whole.
+//! CLI tests that check the complete stdout, stderr and exit code of each command.
 
 mod apps;
 mod cluster;

@@ -51,7 +51,7 @@ async fn a_closed_pipe_hides_no_failure() {
         (format!("deployment watch {ID} -o json"), "was cancelled", 9),
         ("token create ci".to_owned(), "created but not delivered", 141),
     ] {
-        let (reader, writer) = std::io::pipe().expect("a pipe");
+        let (reader, writer) = std::io::pipe().expect("create pipe");
         drop(reader);
         assert_reports(&fake.run_into(Box::new(writer), &line).await, message, exit_code);
     }

@@ -1,10 +1,10 @@
-//! The forms of output, for every verb that lists or shows: nothing but data on stdout.
+//! Output formats of all list and show commands. Stdout must contain only data.
 
 use crate::fake::wire::*;
 use crate::fake::{Fake, check};
 use serde_json::{Value, json};
 
-/// A cluster with one of each.
+/// A cluster with one object of each kind.
 fn fake() -> Fake {
     let node = json!({
         "name": "vm-1", "address": "10.0.0.7", "status": "ready", "capacity": { "cpus": 4, "mem": 16000, "disk": 0 },
@@ -60,7 +60,7 @@ fn fake() -> Fake {
         .on("GET /v3/orphans", 200, json!({ "orphans": [] }))
 }
 
-/// Every verb that lists or shows, and what it is about.
+/// Every list and show command, with the name that `-o name` prints.
 const VERBS: [(&str, &str); 17] = [
     ("app list", "/demo/web"),
     ("app show /demo/web", "/demo/web"),
@@ -82,7 +82,7 @@ const VERBS: [(&str, &str); 17] = [
 ];
 
 #[tokio::test]
-async fn names_are_alone_on_their_lines() {
+async fn name_format_prints_one_name_per_line() {
     let fake = fake();
     for (verb, name) in VERBS {
         check(&fake.run(&format!("{verb} -o name")).await, &format!("-- stdout\n{name}\n-- exit 0\n"));
@@ -90,7 +90,7 @@ async fn names_are_alone_on_their_lines() {
 }
 
 #[tokio::test]
-async fn yaml_and_json_say_the_same() {
+async fn yaml_and_json_are_equivalent() {
     let fake = fake();
     for (verb, _) in VERBS {
         let data = async |form: &str| {
@@ -107,13 +107,13 @@ async fn yaml_and_json_say_the_same() {
 }
 
 #[tokio::test]
-async fn tables_are_values_between_commas() {
+async fn csv_rows_match_header() {
     let fake = fake();
     for (verb, _) in VERBS {
         let seen = fake.run(&format!("{verb} -o csv")).await;
         let data = seen.strip_prefix("-- stdout\n").and_then(|it| it.strip_suffix("-- exit 0\n"));
         let lines: Vec<&str> = data.unwrap_or_else(|| panic!("{verb}: {seen}")).lines().collect();
-        // What stands between quotes is one value.
+        // A quoted field is one value.
         let n = |line: &str| line.split('"').step_by(2).map(|it| it.matches(',').count()).sum::<usize>() + 1;
         assert!(lines.len() == 2 && n(lines[0]) == n(lines[1]) && n(lines[0]) > 1, "{verb}: {lines:?}");
     }
@@ -137,14 +137,14 @@ demo_web.12345678-9abc-8000-8000-00000c000001,/demo/web,vm-1,31001,Running,healt
 }
 
 #[tokio::test]
-async fn paths_lead_to_single_values() {
+async fn jsonpath_selects_single_values() {
     let fake = fake();
     check(&fake.run("app list -o jsonpath={[*].id}").await, "-- stdout\n/demo/web\n-- exit 0\n");
     check(&fake.run("node show vm-1 -o jsonpath=.attributes.rack").await, "-- stdout\nr1\n-- exit 0\n");
 }
 
 #[tokio::test]
-async fn a_node_and_the_members_are_shown_to_people() {
+async fn shows_node_and_servers_as_tables() {
     let fake = fake();
     check(
         &fake.run("node show vm-1").await,

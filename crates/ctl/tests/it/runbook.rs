@@ -1,11 +1,11 @@
-//! The pages that alerts lead to: one for each, and what they tell to type can be typed.
+//! Checks that every alert has a runbook and that the runbooks' commands parse.
 
 use crate::fake::{Fake, check};
 use std::collections::BTreeSet;
 
 const ALERTS: &str = include_str!("../../../../deploy/prometheus/alerts.yml");
 
-/// The alerts that have a page, as the program lists them.
+/// Returns the alerts that `ekiden runbook` lists.
 async fn listed() -> Vec<String> {
     let told = Fake::new().run("runbook --no-headers").await;
     told.lines().filter(|it| it.starts_with("Ekiden")).filter_map(|it| Some(it.split(' ').next()?.to_owned())).collect()
@@ -24,7 +24,7 @@ async fn each_alert_has_a_page_and_each_page_an_alert() {
     assert!(alerts.len() > 15, "{alerts:?}");
     assert_eq!(listed().await, alerts);
     let links: Vec<String> = alerts.iter().map(|it| format!("ekiden runbook {it}")).collect();
-    assert_eq!(field("runbook"), links, "each leads to its page");
+    assert_eq!(field("runbook"), links, "every alert links to its runbook");
 }
 
 #[tokio::test]
@@ -46,7 +46,7 @@ error: there is no page about `thirst`
     assert!(fake.asked().is_empty());
 }
 
-/// The command lines of a page that begin with `ekiden`: whole lines of its blocks, and what stands in backquotes.
+/// Returns a runbook's `ekiden` command lines, from code blocks and inline code.
 fn commands(page: &str) -> impl Iterator<Item = String> {
     let of_lines = page.lines().filter(|it| it.starts_with("ekiden "));
     let quoted = page.lines().filter(|it| !it.starts_with("```")).flat_map(|it| it.split('`').skip(1).step_by(2));
@@ -55,7 +55,7 @@ fn commands(page: &str) -> impl Iterator<Item = String> {
 }
 
 #[tokio::test]
-async fn what_the_pages_tell_to_type_can_be_typed() {
+async fn runbook_commands_parse() {
     let grammar = ctl::grammar("ekiden");
     let names: BTreeSet<String> = listed().await.into_iter().collect();
     let mut n_commands = 0;
@@ -66,7 +66,7 @@ async fn what_the_pages_tell_to_type_can_be_typed() {
             let taken = grammar.clone().try_get_matches_from(&words);
             assert!(taken.is_ok(), "{name}: `{line}`: {}", taken.unwrap_err());
             let leads_on = words.get(1) == Some(&"runbook");
-            assert!(!leads_on || names.contains(words[2]), "{name}: `{line}` leads nowhere");
+            assert!(!leads_on || names.contains(words[2]), "{name}: `{line}` names an unknown runbook");
             n_commands += 1;
         }
     }

@@ -1,4 +1,4 @@
-//! Snapshots, as an operator takes and looks at them.
+//! Tests of `ekiden snapshot`.
 
 mod data;
 
@@ -6,7 +6,7 @@ use crate::fake::{Fake, check};
 use std::path::Path;
 
 #[tokio::test]
-async fn a_file_that_is_no_whole_snapshot_is_refused_with_what_is_wrong() {
+async fn inspect_rejects_invalid_snapshot() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("a.snapshot");
     let inspect = async |text: &[u8]| {
@@ -20,7 +20,7 @@ async fn a_file_that_is_no_whole_snapshot_is_refused_with_what_is_wrong() {
 }
 
 #[tokio::test]
-async fn what_is_saved_is_whole_or_not_there() {
+async fn save_leaves_no_partial_file() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("a.snapshot");
     let fake = Fake::new().on("GET /v3/snapshot", 200, "half of one");

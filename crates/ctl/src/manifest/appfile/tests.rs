@@ -1,9 +1,9 @@
-//! Files and what they stand for, as tables.
+//! Table-driven tests of app file expansion.
 
 use super::*;
 use serde_json::json;
 
-/// The definitions that a file stands for.
+/// Returns the definitions that a file expands to.
 fn apps(text: &str, wish: &Wish) -> Vec<Value> {
     let (apps, faults) = read(text, wish);
     assert_eq!(faults, [], "{text}");
@@ -18,7 +18,7 @@ fn check_app(fields: &str, expect: &Value) {
     assert_eq!(apps(&format!("apps:\n  web:\n{indented}"), &Wish::default()), [whole], "{fields}");
 }
 
-/// Everything that is wrong with a file, a line each.
+/// Returns the errors in a file, one line each.
 fn faults(text: &str) -> Vec<String> {
     let (apps, mut faults) = read(text, &Wish::default());
     if faults.is_empty() {
@@ -28,7 +28,7 @@ fn faults(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn short_forms_stand_for_fields_of_marathon() {
+fn short_forms_expand_to_marathon_fields() {
     let docker = |image: &str| json!({ "docker": { "image": image }, "type": "DOCKER", "portMappings": [] });
     let bridge = json!([{ "mode": "container/bridge" }]);
     let on_bridge = |mut fields: Value| {
@@ -80,7 +80,7 @@ fn short_forms_stand_for_fields_of_marathon() {
 }
 
 #[test]
-fn health_checks_are_short() {
+fn expands_health_check_short_forms() {
     let check = |health: &str, expect: Value| {
         let text = format!("id: a\nports: {{ http: 80, admin: 90 }}\nhealth: {health}");
         assert_eq!(apps(&text, &Wish::default())[0]["healthChecks"], expect, "{text}");
@@ -104,7 +104,7 @@ fn health_checks_are_short() {
 }
 
 #[test]
-fn places_updates_and_volumes_are_short() {
+fn expands_placement_update_and_volume_short_forms() {
     check_app(
         "place: { spread: hostname, unique: [rack, zone], together: dc, only: { disk: ssd, gen: [g1, g.2] }, not: { rack: r2 }, max: { rack: 2 } }
 constraints: [[a, IS, b]]",
@@ -138,7 +138,7 @@ constraints: [[a, IS, b]]",
 }
 
 #[test]
-fn a_file_has_defaults_a_project_and_environments() {
+fn applies_defaults_project_and_environments() {
     let text = "
 project: pay
 x-shared: &shared { TEAM: pay }
@@ -163,7 +163,7 @@ environments:
 }
 
 #[test]
-fn an_image_can_come_from_elsewhere() {
+fn image_option_overrides_file() {
     let images = |images: &[(Option<&str>, &str)]| Wish {
         images: images.iter().map(|it| (it.0.map(str::to_owned), it.1.to_owned())).collect(),
         ..Wish::default()
@@ -184,7 +184,7 @@ fn an_image_can_come_from_elsewhere() {
 }
 
 #[test]
-fn what_the_api_prints_is_a_file() {
+fn accepts_api_output_as_app_file() {
     let app =
         json!({ "id": "/a", "cmd": "x", "version": "2026-11-21T05:19:52.000Z", "tasksRunning": 3, "deployments": [] });
     let expect = json!({ "id": "/a", "cmd": "x" });
@@ -194,7 +194,7 @@ fn what_the_api_prints_is_a_file() {
 }
 
 #[test]
-fn a_job_is_short_and_a_release_is_one_of_its_own() {
+fn expands_jobs_and_release_commands() {
     check_app("job: true", &json!({ "labels": { "EKIDEN_JOB": "true" } }));
     check_app(
         "job: { schedule: 30 3 * * *, zone: Europe/Berlin, attempts: 3, timeout: 2h }",
@@ -247,7 +247,7 @@ apps:
 }
 
 #[test]
-fn mistakes_are_told_where_they_stand_and_with_what_is_meant() {
+fn errors_have_position_and_suggestion() {
     for (text, expect) in [
         ("apps:\n  web:\n    instnaces: 3\n", "f:3:5: unknown field `instnaces`; did you mean `instances`?"),
         ("apps:\n  web:\n    health: { htpp: / }\n", "f:3:15: unknown field `htpp`; did you mean `http`?"),
@@ -311,7 +311,7 @@ fn mistakes_are_told_where_they_stand_and_with_what_is_meant() {
             "f:1:1: the app has no id; an app looks like { id: /demo/web, image: nginx, instances: 3 }",
         ),
         ("[{\"id\": \"/a\", \"cmd\": \"x\"}, {\"id\": \"a/\"}]", "f:1:28: /a is there twice"),
-        // By a server's rules.
+        // Errors from server-side validation.
         (
             "apps: { web: { image: x, health: /healthz } }",
             "f:1:34: /healthChecks(0)/portIndex: there is no such port: name one, as in `ports: { http: 8080 }`",
@@ -340,7 +340,7 @@ fn every_example_of_the_documentation_is_valid() {
     }
 }
 
-/// A definition said in short forms, and read as a file, means the same.
+/// Asserts that a definition keeps its meaning when shortened and parsed again.
 fn goes_and_comes(definition: &Value) {
     let definition = definition.as_object().unwrap();
     let Ok((meant, _)) = definition::check(definition) else { return };
@@ -354,14 +354,14 @@ fn goes_and_comes(definition: &Value) {
 }
 
 #[test]
-fn every_definition_of_the_tests_goes_into_short_forms_and_comes_back() {
+fn all_test_definitions_round_trip_through_short_forms() {
     let definitions = wire::testing::definitions();
     assert!(definitions.len() > 500);
     definitions.iter().for_each(goes_and_comes);
 }
 
 #[test]
-fn short_forms_are_short() {
+fn shortens_demo_definition() {
     let demo: Value = serde_json::from_str(include_str!("../../../../../deploy/demo/web.json")).unwrap();
     let short = shorten(demo.as_object().unwrap()).unwrap();
     let expect = "\

@@ -252,7 +252,7 @@ fn compare(program: &Path, seed: u64) {
 }
 
 #[test]
-fn generated_projects_mean_the_same_as_in_compose() {
+fn generated_projects_match_compose() {
     // The rules change in small ways between versions. The build that `scripts/setup` installs calls itself `dev`.
     let is_recent = |program: &Path| {
         let output =

@@ -1,10 +1,10 @@
-//! Compose files and what becomes of them, as tables.
+//! Table-driven tests of the Compose importer.
 
 use super::*;
 use crate::text::input;
 use serde_json::{Value, json};
 
-/// Files beside a compose file.
+/// Other files in the Compose file's directory, as name and content.
 type Files<'a> = &'a [(&'a str, &'a str)];
 
 fn import_of(text: &str, files: Files<'_>, profiles: &[&str]) -> Result<Import, Vec<Fault>> {
@@ -25,7 +25,7 @@ fn import_of(text: &str, files: Files<'_>, profiles: &[&str]) -> Result<Import, 
     import(text, &around)
 }
 
-/// The same of a file that can be read, and becomes one that a cluster takes.
+/// Imports a Compose file and asserts that the resulting app file is valid.
 #[track_caller]
 fn imported(text: &str, files: Files<'_>, profiles: &[&str]) -> Import {
     let import = import_of(text, files, profiles).unwrap_or_else(|faults| panic!("{faults:#?}\n{text}"));
@@ -33,26 +33,26 @@ fn imported(text: &str, files: Files<'_>, profiles: &[&str]) -> Import {
     import
 }
 
-/// What is said of keys that are not simply taken over, a line each.
+/// Returns one line for each key that was not imported as is.
 fn said(import: &Import) -> Vec<String> {
     let said = import.remarks.iter().filter(|it| it.fate != Fate::Taken);
     said.map(|it| format!("{}:{} {:?} {}: {}", it.at.line, it.at.column, it.fate, it.key, it.what)).collect()
 }
 
-/// The definitions that the app file stands for, as `ekiden deploy` reads them.
+/// Returns the app file's definitions as `ekiden deploy` reads them.
 fn apps(import: &Import) -> Vec<Value> {
     appfile::read(&import.text, &Wish::default()).0.iter().map(|it| it.definition.to_json()).collect()
 }
 
 #[test]
-fn a_web_app_with_a_worker_and_a_database() {
+fn imports_web_app_with_worker_and_database() {
     let import = imported(include_str!("testdata/shop.yaml"), &[(".env", "DB_PASSWORD=hush\nTAG=7\n")], &[]);
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/src/compose/testdata/shop.ekiden.yaml");
     if std::env::var_os("UPDATE_EXPECT").is_some() {
         std::fs::write(file, &import.text).unwrap();
     }
     assert_eq!(import.text, std::fs::read_to_string(file).unwrap());
-    assert!(!import.text.contains("hush"), "what stands in .env stands in no other file");
+    assert!(!import.text.contains("hush"), "values from .env must not be copied into the app file");
     assert_eq!(secrets(&import), ["database-url=postgres://app:hush@db:5432/app", "db-password=hush"]);
 }
 
@@ -65,40 +65,40 @@ fn secrets(import: &Import) -> Vec<String> {
     import.secrets.iter().map(show).collect()
 }
 
-/// Keys of which an app file says nothing.
+/// Compose keys that have no app file equivalent.
 const LEFT: &str = "annotations blkio_config cap_add cgroup cgroup_parent cpu_count cpu_percent cpu_period cpu_quota \
     cpu_rt_period cpu_rt_runtime cpu_shares cpuset credential_spec device_cgroup_rules devices domainname external_links gpus \
     ipc isolation label_file links mac_address mem_swappiness models network_mode oom_kill_disable pid post_start pre_stop \
     privileged provider runtime security_opt storage_opt use_api_socket userns_mode uts volumes_from";
 
 #[test]
-fn every_key_of_compose_is_taken_over_or_told_with_its_line() {
+fn every_compose_key_is_imported_or_reported_with_its_line() {
     let text = include_str!("testdata/every_key.yaml");
     let import = imported(text, &[("all.env", "B=c\n")], &["tools"]);
     let mut left = Vec::new();
     for (line, number) in text.lines().zip(1..) {
-        // Those of the service stand below each other.
+        // The service's keys are the lines indented by four spaces.
         let Some(key) = line.strip_prefix("    ").filter(|it| !it.starts_with(' ')) else { continue };
         let key = key.split(':').next().unwrap();
         let way = format!("services.all.{key}");
         let is_of_it = |it: &&Remark| it.key == way || it.key.strip_prefix(&way).is_some_and(|it| it.starts_with('.'));
         let remarks: Vec<_> = import.remarks.iter().filter(is_of_it).collect();
-        assert!(!remarks.is_empty() || key.starts_with("x-"), "nothing is said of `{key}`");
+        assert!(!remarks.is_empty() || key.starts_with("x-"), "no remark for `{key}`");
         for it in remarks.iter().filter(|it| it.key == way) {
             assert_eq!((it.at.line, it.at.column), (number, 5), "{key}");
             assert!(!it.what.contains("no such key"), "{key}");
-            assert_eq!(it.what.is_empty(), it.fate == Fate::Taken, "what to do about `{key}`?");
+            assert_eq!(it.what.is_empty(), it.fate == Fate::Taken, "`{key}` needs advice exactly if it is not imported as is");
             left.extend((it.fate == Fate::Left).then_some(key));
         }
     }
     assert_eq!(left, LEFT.split_whitespace().collect::<Vec<_>>());
-    // Whoever reads the app file alone finds them too.
+    // The app file lists the omitted keys in comments too.
     for key in left {
         assert!(import.text.contains(&format!("# `{key}` is left out: ")), "{key}");
     }
 }
 
-/// A service of a file that has nothing else, without what every app has.
+/// Imports a single service and compares the app, ignoring the fields that every app gets.
 #[track_caller]
 fn check(service: &str, expect: &Value) {
     let indented = service.replace('\n', "\n    ");
@@ -131,7 +131,7 @@ fn check(service: &str, expect: &Value) {
 }
 
 #[test]
-fn keys_mean_what_they_mean_in_compose() {
+fn keys_keep_their_compose_meaning() {
     check("command: serve --name 'a b' $$HOME", &json!({ "args": ["serve", "--name", "a b", "$HOME"] }));
     check(
         "entrypoint: [sh, -c]\ncommand: [echo 1]",
@@ -195,7 +195,7 @@ fn keys_mean_what_they_mean_in_compose() {
 }
 
 #[test]
-fn anchors_extended_services_and_files_of_variables_count() {
+fn resolves_anchors_extends_and_env_files() {
     let text = "
 x-common: &common { environment: { A: 1, B: 1 }, restart: always }
 services:
@@ -216,7 +216,7 @@ services:
 }
 
 #[test]
-fn who_becomes_no_app_is_named_with_the_reason() {
+fn reports_skipped_services_with_reason() {
     let text = "
 services:
   web:
@@ -239,14 +239,14 @@ services:
     let apps = apps(&import);
     assert_eq!(apps.iter().map(|it| &it["id"]).collect::<Vec<_>>(), ["/shop/web", "/shop/migrate", "/shop/db"]);
     assert_eq!(apps[0]["dependencies"], json!(["migrate", "db"]));
-    assert_eq!(apps[1]["labels"]["EKIDEN_JOB"], "true", "what others wait for until it has completed runs once");
+    assert_eq!(apps[1]["labels"]["EKIDEN_JOB"], "true", "a service that others wait on to complete becomes a job");
     for profile in ["tools", "*"] {
         assert_eq!(imported(text, &[], &[profile]).n_apps, 4);
     }
 }
 
 #[test]
-fn what_nobody_can_read_is_refused_where_it_stands() {
+fn rejects_invalid_files_with_position() {
     for (text, expect) in [
         ("services: { web: { image: '${TAG:?name one}' } }", "f:1:27: TAG is not set: name one"),
         ("web: { image: x }", "f:1:1: there are no services; a compose file has `services: { web: { image: nginx } }`"),

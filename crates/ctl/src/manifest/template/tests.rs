@@ -1,4 +1,4 @@
-//! Templates, what they become, and how they are brought to what is newer.
+//! Tests of template rendering and updating.
 
 use super::*;
 use crate::manifest::appfile;
@@ -8,7 +8,7 @@ fn wish(template: Template, ci: Ci) -> Wish {
 }
 
 #[test]
-fn every_folder_has_an_app_that_a_cluster_takes() {
+fn every_template_renders_a_valid_app() {
     for template in Template::value_variants() {
         for ci in Ci::value_variants() {
             let files = render(&wish(*template, *ci)).unwrap();
@@ -19,7 +19,7 @@ fn every_folder_has_an_app_that_a_cluster_takes() {
                     path == "README.md"
                         || files["README.md"].contains(path.split('/').next().unwrap())
                         || path.starts_with(".docker"),
-                    "the page does not say what {path} is for"
+                    "README.md does not describe {path}"
                 );
             }
             for environment in [None, Some("production".to_owned())] {
@@ -39,7 +39,7 @@ fn files(of: &[(&str, &str)]) -> BTreeMap<String, String> {
 }
 
 #[test]
-fn what_is_newer_comes_beside_what_was_changed() {
+fn update_merges_template_changes_with_local_edits() {
     let made = files(&[
         ("clean", "1\n2\n"),
         ("edited", "1\n2\n3\n4\n5\n"),

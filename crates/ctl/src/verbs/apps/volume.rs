@@ -25,7 +25,7 @@ pub enum Volume {
     /// List persistent volumes, including unused and retained ones
     #[command(alias = "ls")]
     List(list::List),
-    /// Give a retained or unused volume back to an app
+    /// Restore a retained or unused volume to an app
     Restore(restore::Restore),
     /// Destroy retained or unused volumes
     #[command(alias = "rm")]
@@ -52,7 +52,7 @@ pub(crate) fn short(id: &str) -> &str {
     id.get(id.len().saturating_sub(SHORT_ID)..).unwrap_or(id)
 }
 
-/// What an argument names.
+/// What a `VOLUME|APP` argument resolves to.
 enum Named<'a> {
     Volume(&'a StoredVolume),
     App(Vec<&'a StoredVolume>),

@@ -6,7 +6,7 @@ use crate::error::Result;
 use clap::Args;
 use wire::v3;
 
-/// Say who you are to the cluster, and what you may do there.
+/// Show your user name, role and scope.
 #[derive(Clone, Debug, Args)]
 pub struct Whoami {}
 
@@ -19,8 +19,8 @@ impl Whoami {
         let scope = who.scope.unwrap_or_else(|| "/".to_owned());
         let text = match (who.name, who.role) {
             (Some(name), Some(role)) => format!("{name}, {role} of {scope}"),
-            (_, Some(_)) => "nobody has a token here: everybody may do everything".to_owned(),
-            _ => "nobody: the cluster wants a token, and none came, or one that is not good".to_owned(),
+            (_, Some(_)) => "authentication is disabled: all requests are allowed".to_owned(),
+            _ => "not authenticated: the token is missing, expired or revoked".to_owned(),
         };
         session.data(&format!("{text}\n"))
     }

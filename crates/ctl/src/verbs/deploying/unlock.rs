@@ -6,13 +6,13 @@ use crate::error::Result;
 use crate::text;
 use clap::Args;
 
-/// Let others change an app, a pod or a group again.
+/// Unlock an app, pod or group so that other users can change it.
 #[derive(Clone, Debug, Args)]
 pub struct Unlock {
-    /// What is locked, such as /staging
+    /// Locked app, pod or group, such as /staging
     #[arg(value_parser = text::id)]
     pub(crate) id: String,
-    /// Break the lock of somebody else, and say why
+    /// Break another user's lock, giving this reason
     #[arg(long = "break", value_name = "WHY", value_parser = text::reason)]
     broken: Option<String>,
 }

@@ -6,10 +6,10 @@ use crate::error::Result;
 use crate::text;
 use clap::Args;
 
-/// Let the definition of an app, a pod or all apps of a group change again.
+/// Unpin an app, pod or group so that its definitions can change again.
 #[derive(Clone, Debug, Args)]
 pub struct Unpin {
-    /// The app, pod or group, such as /shop/web or /shop
+    /// App, pod or group, such as /shop/web or /shop
     #[arg(value_parser = text::id)]
     pub(crate) id: String,
 }

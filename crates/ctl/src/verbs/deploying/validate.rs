@@ -9,20 +9,19 @@ use crate::text;
 use clap::Args;
 use serde_json::json;
 
-/// Check app files, without a cluster: by the rules by which a cluster reads them.
+/// Validate app files offline, with the same rules as a server.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Validate {
-    /// App files; `-` is stdin. Without one, the ekiden.yaml of this directory
+    /// App files, or `-` for stdin [default: ekiden.yaml in the current directory]
     #[arg(value_name = "FILE")]
     files: Vec<String>,
     #[command(flatten)]
     reading: Reading,
 }
 
-const AFTER_HELP: &str = "\
-What depends on the cluster is not checked: whether there is room, whether a role exists, whether a node allows what is \
-asked for. Exit code 65 says that a file is wrong.";
+const AFTER_HELP: &str = "Checks that need a cluster are skipped: free capacity, whether a role exists, and node policies. Exit code \
+         65 means that a file is invalid.";
 
 impl Validate {
     pub(crate) fn run(&self, session: &mut Session<'_>) -> Result<()> {

@@ -1,39 +1,35 @@
-//! `ekiden help exit-codes` and `ekiden help app-file`: what belongs to no verb, where people look for it.
+//! Help topics that are not commands: `ekiden help exit-codes` and `ekiden help app-file`.
 
 use crate::error::Kind;
 use crate::manifest::appfile;
 use clap::Args;
 use std::fmt::Write as _;
 
-/// Nothing but its text, which `ekiden help` prints too.
+/// A help topic. It only has text, which `ekiden help` also prints.
 #[derive(Clone, Debug, Args)]
 #[command(help_template = "{about}")]
 pub struct Topic {}
 
-/// What each exit code means.
+/// Returns the text of `ekiden help exit-codes`.
 pub(crate) fn exit_codes() -> String {
-    let mut text = "Exit codes, the same for every verb:\n\n".to_owned();
+    let mut text = "Exit codes (the same for all commands):\n\n".to_owned();
     for kind in Kind::ALL {
-        writeln!(text, "  {:>3}  {}", kind.code(), kind.meaning()).expect("a String takes all");
+        writeln!(text, "  {:>3}  {}", kind.code(), kind.meaning()).expect("writing to a String cannot fail");
     }
-    text + "\n`ekiden exec` ends with the code of the command that it ran.\n"
+    text + "\n`ekiden exec` exits with the exit code of the command it ran.\n"
 }
 
-/// What can stand in an app file.
+/// Returns the text of `ekiden help app-file`.
 pub(crate) fn app_file() -> String {
-    let mut text = "\
-An app file says which apps there are, in YAML or JSON. Every field of a Marathon app is a field here; these are shorter:
-
-".to_owned();
+    let mut text = "An app file defines apps in YAML or JSON. It accepts every Marathon app field, plus these short \
+             forms:\n\n".to_owned();
     for (place, names) in appfile::names() {
-        writeln!(text, "{place}").expect("a String takes all");
+        writeln!(text, "{place}").expect("writing to a String cannot fail");
         for (name, what) in names {
-            writeln!(text, "  {name:<13} {what}").expect("a String takes all");
+            writeln!(text, "  {name:<13} {what}").expect("writing to a String cannot fail");
         }
         text.push('\n');
     }
-    text + "\
-`ekiden init` writes one to begin with, `ekiden validate` checks one, `ekiden convert` prints what it stands for, and
-`ekiden schema` prints what editors need to complete it.
-"
+    text + "`ekiden init` creates an app file, `ekiden validate` checks one, `ekiden convert` prints its expanded \
+             form,\nand `ekiden schema` prints the JSON Schema for editor completion.\n"
 }

@@ -6,7 +6,7 @@ use crate::error::Result;
 use clap::Args;
 use serde_json::{Value, json};
 
-/// Print the version of this program, and of the cluster if it answers.
+/// Print the version of this binary and, if it is reachable, of the cluster.
 #[derive(Clone, Debug, Args)]
 pub struct Version {}
 
@@ -19,10 +19,10 @@ impl Version {
         }
         session.data(&format!("ekiden {own}\n"))?;
         match info {
-            None => session.note(&format!("no server answers at {}", session.servers())),
+            None => session.note(&format!("no server responded at {}", session.servers())),
             Some(info) => {
                 let field = |name: &str| crate::text::line(info[name].as_str().unwrap_or("unknown")).into_owned();
-                let line = format!("cluster {}, as Marathon {}\n", field("buildref"), field("version"));
+                let line = format!("cluster {} (Marathon API {})\n", field("buildref"), field("version"));
                 session.data(&line)?;
             }
         }

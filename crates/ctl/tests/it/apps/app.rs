@@ -1,11 +1,11 @@
-//! What a user sees of apps.
+//! Tests of `ekiden app`.
 
 use crate::fake::wire::*;
 use crate::fake::{Fake, User, check, check_started};
 use serde_json::json;
 
 #[tokio::test]
-async fn app_list_shows_how_each_app_is() {
+async fn app_list_shows_status() {
     let mut off = summary("/demo/off", "suspended", "", [0, 0, 0]);
     off["instances"]["checked"] = json!(false);
     let apps = json!({ "apps": [
@@ -36,7 +36,7 @@ ID                 RUNNING  HEALTHY  CPUS  MEM  IMAGE          STATUS           
 }
 
 #[tokio::test]
-async fn app_list_has_more_to_say_where_there_is_room() {
+async fn app_list_wide_adds_columns() {
     let mut web = summary("/demo/web", "deploying", "", [1, 0, 0]);
     web["labels"] = json!({ "team": "demo" });
     web["deployment"] = json!(ID);
@@ -52,7 +52,7 @@ ID         RUNNING  HEALTHY  CPUS  MEM  IMAGE          STATUS     VERSION       
 }
 
 #[tokio::test]
-async fn app_list_filters_by_labels_on_the_server_and_gives_programs_definitions() {
+async fn app_list_filters_labels_on_server_and_prints_definitions_as_json() {
     let fake = Fake::new().on("GET /v3/apps?kind=app&label=team%3D%3Dpay", 200, json!({ "apps": [] })).on(
         "GET /v2/apps?id=web&label=team%3D%3Dpay",
         200,
@@ -70,7 +70,7 @@ No app matches.
 }
 
 #[tokio::test]
-async fn app_show_is_the_page_that_on_call_opens() {
+async fn app_show_prints_status_failure_and_instances() {
     let mut app = serving("/demo/web", 3, 2, V1);
     app["tasks"] = json!([task(1), task(2)]);
     app["labels"] = json!({ "team": "demo" });
@@ -105,7 +105,7 @@ ID            APP        NODE  PORTS  STATE    HEALTH   VERSION         AGE
 }
 
 #[tokio::test]
-async fn an_app_whose_deployment_failed_shows_the_way_back() {
+async fn app_show_suggests_rollback_after_failed_deployment() {
     let fake = |before: &str| {
         let versions = json!({ "versions": [version(V2, "failed", true), version(V1, before, false)] });
         Fake::new()
@@ -129,7 +129,7 @@ async fn an_app_whose_deployment_failed_shows_the_way_back() {
 }
 
 #[tokio::test]
-async fn app_versions_say_who_made_each_and_how_it_went() {
+async fn app_versions_show_author_and_outcome() {
     let mut new = version(V2, "failed", true);
     new["requestedBy"] = json!({ "name": "anna" });
     new["git"] = json!({ "sha": "4be1a0de4be1a0de4be1a0de4be1a0de4be1a0de", "branch": "main" });
@@ -205,7 +205,7 @@ DELETE /v2/apps/demo/web"#,
 }
 
 #[tokio::test]
-async fn app_update_sends_only_what_is_assigned_with_what_stands_beside_it() {
+async fn app_update_sends_only_assigned_fields_and_their_siblings() {
     let mut before = app("/demo/web", 3, V1);
     before["env"] = json!({ "A": "1", "B": "2" });
     let fake = Fake::new().on("GET /v2/apps/demo/web", 200, single(&before)).on(
@@ -228,7 +228,7 @@ PUT /v2/apps/demo/web?strict=true {"mem":64}"#,
 }
 
 #[tokio::test]
-async fn app_start_and_stop_are_words_for_scaling() {
+async fn app_start_and_stop_scale_the_app() {
     let fake = Fake::new()
         .once("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 3, V1)))
         .on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 0, V1)))
@@ -266,7 +266,7 @@ PUT /v2/apps/demo/web {"instances":0}"#,
 }
 
 #[tokio::test]
-async fn an_app_out_of_nothing_is_not_added() {
+async fn app_add_rejects_empty_stdin() {
     check(
         &Fake::new().run("app add").await,
         "

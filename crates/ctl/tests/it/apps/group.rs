@@ -1,10 +1,10 @@
-//! What a user sees of groups.
+//! Tests of `ekiden group`.
 
 use crate::fake::wire::*;
 use crate::fake::{Fake, User, check, check_started};
 use serde_json::{Value, json};
 
-/// The tree that groups are shown from.
+/// A group with an app, a pod and a subgroup.
 fn group(id: &str) -> Value {
     json!({
         "id": id, "version": V2, "dependencies": ["/db"],
@@ -206,14 +206,14 @@ DELETE /v2/groups/demo?force=true"#,
     );
 }
 
-/// A tree of so many apps.
+/// A group tree with `n_apps` apps.
 fn tree(n_apps: u32) -> Value {
     let apps: Vec<Value> = (1..=n_apps).map(|n| app(&format!("/pay/app-{n}"), 1, V1)).collect();
     json!({ "id": "/", "groups": [{ "id": "/pay", "apps": apps }] })
 }
 
 #[tokio::test]
-async fn a_script_removes_more_than_one_app_only_where_it_says_so() {
+async fn removing_several_apps_requires_confirmation() {
     let fake = |n_apps: u32| {
         Fake::new().on(&format!("GET /v2/groups?{EMBED}"), 200, tree(n_apps)).on("DELETE /v2/groups", 200, accepted(V2))
     };
@@ -254,7 +254,7 @@ Remove /? It removes 2 apps with all instances: /pay/app-1, /pay/app-2. [y/N] er
 }
 
 #[tokio::test]
-async fn an_update_that_leaves_apps_out_removes_them_only_where_that_is_said() {
+async fn update_that_omits_apps_requires_confirmation() {
     let stop = |id: &str| json!({ "action": "StopApplication", "app": id });
     let fake = Fake::new()
         .on(
@@ -308,7 +308,7 @@ Stop all instances of all apps in /demo? [y/N] error: nothing was done
 }
 
 #[tokio::test]
-async fn update_without_effect_says_so() {
+async fn reports_update_without_effect() {
     let mut empty = deployment("succeeded", 0, 0, &[]);
     empty["changes"] = json!([]);
     let fake = Fake::new().on("PUT /v2/groups/pay?strict=true", 200, accepted(V1));

@@ -1,4 +1,4 @@
-//! What a user sees of pods.
+//! Tests of `ekiden pod`.
 
 use crate::fake::wire::*;
 use crate::fake::{Fake, User, check, check_started};
@@ -173,7 +173,7 @@ error: nothing to change was given
 }
 
 #[tokio::test]
-async fn instances_of_a_pod_are_killed_by_the_end_of_their_name() {
+async fn kills_pod_instances_by_id_suffix() {
     let two =
         pod_status("/demo/pod", "STABLE", 2, &[pod_instance(1, "STABLE", "true"), pod_instance(2, "STABLE", "true")]);
     let killed = |n: u32| {
@@ -235,7 +235,7 @@ Kill all instances of /demo/pod? [y/N] error: nothing was done
 }
 
 #[tokio::test]
-async fn pod_versions_say_which_is_current() {
+async fn pod_versions_mark_current_version() {
     let fake = Fake::new()
         .on("GET /v2/pods/demo/pod::versions", 200, json!([V2, V1]))
         .on("GET /v2/pods/demo/pod", 200, pod("/demo/pod", 2, V2))
@@ -264,7 +264,7 @@ VERSION                   AGE  INSTANCES  IMAGES
 }
 
 #[tokio::test]
-async fn a_pods_deployment_is_watched() {
+async fn watches_pod_deployment() {
     let mut running = deployment("running", 1, 0, &[]);
     running["changes"][0]["app"] = json!("/demo/pod");
     let mut done = deployment("succeeded", 2, 0, &[]);

@@ -1,10 +1,10 @@
-//! Run policies, as an admin types them.
+//! Tests of `ekiden policy`.
 
 use crate::fake::{Fake, check};
 use serde_json::json;
 
 #[tokio::test]
-async fn a_run_policy_is_said_in_options_and_shown_with_what_is_taken() {
+async fn sets_policy_from_flags_and_shows_usage() {
     let policy = json!({
         "path": "/pay", "registries": ["registry.example"], "parameters": [], "noRoot": true,
         "quota": { "instances": 20, "mem": 4096 }, "used": { "instances": 3, "cpus": 1.5, "mem": 768, "disk": 0 },

@@ -1,11 +1,11 @@
-//! What a user sees of what waits: `queue`, `delay`, `debug`.
+//! Tests of the commands that explain waiting apps: `queue`, `delay` and `debug`.
 
 use crate::fake::wire::*;
 use crate::fake::{Fake, check};
 use serde_json::json;
 
 #[tokio::test]
-async fn queue_says_why_and_what_would_help() {
+async fn queue_shows_reasons_and_suggestions() {
     let how = summary("/demo/web", "waiting", "memory", [3, 1, 1]);
     let mut why = explained(&how);
     why["waiting"] = json!(["/demo/web: 2 to launch; no node takes one: InsufficientMemory on 2; vm-2: 1024 MiB more"]);
@@ -51,8 +51,8 @@ Nothing waits.
 }
 
 #[tokio::test]
-async fn whoever_asks_for_one_app_is_told_how_it_is_also_while_it_is_tried_again() {
-    // At this moment it runs, and Marathon's queue is empty.
+async fn queue_shows_crash_looping_app_during_retry() {
+    // The instance is running right now, so the `/v2` launch queue is empty.
     let mut how = summary("/demo/crash", "crash-looping", "exit code 1", [1, 1, 1]);
     how["restarts"] = json!(14);
     let mut why = explained(&how);
@@ -74,7 +74,7 @@ APP          MISSING  SINCE  STATUS                      RESTARTS
 }
 
 #[tokio::test]
-async fn whatever_has_a_name_is_explained() {
+async fn explain_accepts_any_kind_of_id() {
     let account = |kind: &str, id: &str, status: &str| {
         json!({
             "kind": kind, "id": id, "status": status, "since": V1, "because": ["its agent says: Docker is away"],
@@ -125,7 +125,7 @@ error: there is no error code E9999
 }
 
 #[tokio::test]
-async fn a_delay_ends_when_it_is_reset() {
+async fn resets_backoff() {
     let fake = Fake::new().on("DELETE /v2/queue/demo/web/delay", 204, "").on(
         "DELETE /v2/queue/demo/db/delay",
         404,
@@ -167,7 +167,7 @@ error: Application /demo/db not found in tasks queue.
 }
 
 #[tokio::test]
-async fn debug_says_why_in_three_tables() {
+async fn debug_prints_list_summary_and_details() {
     let how = summary("/demo/web", "waiting", "memory", [3, 1, 1]);
     let why = |missing: u32| {
         let mut why = explained(&how);

@@ -1,4 +1,4 @@
-//! Secrets, as people type them: what is secret is never typed.
+//! Tests of `ekiden secret`. Values never appear on the command line.
 
 use crate::fake::wire::*;
 use crate::fake::{Fake, User, check, check_started};
@@ -12,7 +12,7 @@ fn secret(more: &Value) -> Value {
 }
 
 #[tokio::test]
-async fn a_value_comes_from_stdin_or_a_file_and_is_not_repeated() {
+async fn reads_value_from_stdin_or_file_without_echoing_it() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("db"), "horse\n").unwrap();
     let fake = Fake::new().on("PUT /v3/secrets/pay/db", 200, secret(&json!({})));
@@ -47,7 +47,7 @@ async fn one_trailing_line_break_of_either_kind_is_dropped_from_stdin() {
 }
 
 #[tokio::test]
-async fn its_apps_get_it_at_once_where_that_is_asked_for() {
+async fn restart_flag_restarts_apps_using_secret() {
     let started = secret(&json!({ "deploymentId": ID, "users": [{ "app": "/pay/api" }] }));
     let fake = Fake::new().on("PUT /v3/secrets/pay/db", 200, started);
     let user = User { stdin: "horse".to_owned(), ..User::default() };

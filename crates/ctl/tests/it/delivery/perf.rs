@@ -1,19 +1,19 @@
-//! Whether a build got slower, with real commands. What is asserted does not depend on how fast the machine is: the commands
-//! count their own steps, and what chance can make worse is told not to fail.
+//! Tests of `ekiden perf` with real commands. They do not depend on host speed: the commands count their own steps, and
+//! noisy metrics only warn.
 
 use crate::fake::{User, check};
 use std::path::Path;
 use std::time::Duration;
 
-/// What every comparison here has, so that only what is counted can fail.
+/// Options that make the noisy metrics warn-only, so that only counted metrics can fail.
 const COUNTED: &str = "--metric wall-time,warn-only --metric cpu-time,warn-only --metric peak-memory,warn-only";
 
-/// A loop of so many steps, which says how many it made.
+/// A shell loop that reports its number of steps as a metric.
 fn counting(n_steps: u32) -> String {
     format!("i=0\nwhile [ $i -lt {n_steps} ]; do i=$((i+1)); done\necho ekiden-metric steps $i\n")
 }
 
-/// A directory with two builds, and a user in it. Command lines have no spaces here, so `sh<parent` runs the first.
+/// Creates a directory with two build scripts. Test arguments cannot contain spaces, so `sh<parent` runs the first.
 fn builds(parent: &str, child: &str) -> (tempfile::TempDir, User) {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("parent"), parent).unwrap();
@@ -27,7 +27,7 @@ fn read(dir: &Path, file: &str) -> String {
 }
 
 #[tokio::test]
-async fn exit_7_when_a_build_does_a_third_more() {
+async fn exit_7_on_30_percent_regression() {
     let (dir, user) = builds(&counting(1000), &counting(1300));
     let line = format!("perf compare sh<parent sh<child --name loop --report out/perf {COUNTED}");
     let seen = user.run("", &line).await;
@@ -46,14 +46,14 @@ async fn exit_7_when_a_build_does_a_third_more() {
 }
 
 #[tokio::test]
-async fn exit_0_when_a_build_does_the_same() {
+async fn exit_0_without_regression() {
     let (_dir, user) = builds(&counting(100), &counting(100));
     let seen = user.run("", &format!("perf compare sh<parent sh<child --name loop -o csv {COUNTED}")).await;
     assert!(seen.contains("\nloop,steps,,,,,100,100,1,1,1,5,1.1,pass\n") && seen.ends_with("-- exit 0\n"), "{seen}");
 }
 
 #[tokio::test]
-async fn a_command_that_fails_says_why() {
+async fn reports_output_of_failed_command() {
     let (_dir, user) = builds("true", "echo migrating\necho no such table >&2\nexit 3\n");
     check(
         &user.run("", "perf compare sh<parent sh<child --warm-up 0").await,
@@ -79,15 +79,15 @@ error: `sh<parent` tells a metric wrongly: `fast` is no value: write 12.5, or 3/
 }
 
 #[tokio::test]
-async fn an_interruption_tells_what_is_known() {
-    // The thirteenth run never ends: three blocks are whole.
+async fn interrupt_reports_partial_results() {
+    // The 13th run hangs, after three complete blocks.
     let hangs = "echo run >> runs\n[ $(wc -l < runs) -lt 13 ] || { echo $$ > hangs; mv hangs hung; sleep 1000; }\n";
     let (dir, user) = builds(&(counting(100) + hangs), &(counting(200) + hangs));
     let user = User { interrupts_at: Some(dir.path().join("hung")), ..user };
     let seen = user.run("", &format!("perf compare sh<parent sh<child --warm-up 0 -o csv {COUNTED}")).await;
     assert!(seen.contains(",steps,,,,,100,200,2,2,2,3,1.1,fail\n"), "{seen}");
     assert!(seen.ends_with("error: interrupted\n-- exit 130\n"), "{seen}");
-    // Nobody waited for it, so its entry may stay, but it does not run.
+    // The process is not reaped, so it may remain as a zombie, but it must not keep running.
     let process = format!("/proc/{}/stat", read(dir.path(), "hung").trim());
     let runs = || std::fs::read_to_string(&process).is_ok_and(|it| !it.contains(") Z "));
     while runs() {
@@ -96,8 +96,8 @@ async fn an_interruption_tells_what_is_known() {
 }
 
 #[tokio::test]
-async fn what_a_command_used_is_known() {
-    // The last line of this is all of it, and `tail` keeps it.
+async fn measures_resource_usage() {
+    // The input is one long line, so `tail` buffers all of it.
     let (_dir, user) = builds("true", "head -c 50000000 /dev/zero | tail -n 1 | wc -c\n");
     let seen = user.run("", "perf compare sh<parent sh<child --name use -o csv --blocks 2 --max-blocks 2").await;
     let of = |column: usize, metric: &str| -> f64 {
@@ -105,13 +105,13 @@ async fn what_a_command_used_is_known() {
         row.split(',').nth(column).unwrap().parse().unwrap()
     };
     let (parent, child) = (6, 7);
-    // A shell takes little, and far less than who starts it here.
+    // A shell uses far less memory than the test process that starts it.
     assert!(of(parent, "peak-memory") < 1e7 && of(child, "peak-memory") >= 5e7, "{seen}");
     assert!(of(child, "cpu-time") > 0.0 && of(child, "wall-time") > 0.0, "{seen}");
 }
 
 #[tokio::test]
-async fn reports_are_printed_in_every_form() {
+async fn prints_reports_in_every_format() {
     let (_dir, user) = builds(&counting(10), &counting(10));
     for (form, begins) in [
         ("table", "METRIC  "),
@@ -130,7 +130,7 @@ async fn reports_are_printed_in_every_form() {
 }
 
 #[tokio::test]
-async fn rules_that_mean_nothing_are_refused() {
+async fn rejects_invalid_metric_rules() {
     let (_dir, user) = builds("true", "true");
     check(
         &user.run("", "perf compare sh<parent sh<child -q --metric p95,fail=20%").await,
@@ -154,11 +154,11 @@ error: there is no metric `p95`
 }
 
 #[tokio::test]
-async fn a_machine_is_calibrated_by_one_build() {
+async fn calibrates_host_with_one_build() {
     let (_dir, user) = builds(&counting(100), "");
     let seen = user.run("", "perf calibrate sh<parent --blocks 3").await;
     assert!(seen.contains("METRIC") && seen.contains("40 BLOCKS\n") && seen.ends_with("-- exit 0\n"), "{seen}");
-    // What never varies hides nothing.
+    // A constant metric has no noise.
     let steps = seen.lines().find(|it| it.starts_with("steps ")).expect(&seen);
     assert_eq!(steps.split_whitespace().collect::<String>(), "steps±0.0%0.0%0.0%0.0%0.0%");
 }

@@ -1,4 +1,4 @@
-//! Previews and environments, as a CI job and people type them.
+//! Tests of `ekiden preview` and `ekiden env`.
 
 use crate::fake::wire::*;
 use crate::fake::{Fake, User, check, check_started};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 const PATH: &str = "/v3/environments/previews/pr-1423";
 
-/// A cluster without tokens.
+/// A cluster with authentication disabled.
 fn cluster() -> Fake {
     Fake::new().on("GET /v3/session", 200, json!({ "needsToken": false }))
 }
@@ -28,7 +28,7 @@ fn deployed(action: &str) -> Value {
 }
 
 #[tokio::test]
-async fn a_preview_is_made_by_its_pull_request_and_says_where_it_is() {
+async fn preview_up_creates_preview_and_prints_addresses() {
     let fake =
         cluster().on(&format!("PUT {PATH}"), 202, deployed("create")).on(&format!("GET {PATH}"), 200, environment());
     let said = fake.run("preview up --pr 1423 --base staging --set pay/api=pay-api:pr-1423 --ttl 72h").await;
@@ -56,7 +56,7 @@ ID                         STATUS   IMAGE            SERVICE                    
 }
 
 #[tokio::test]
-async fn a_preview_is_swapped_extended_and_ended() {
+async fn swaps_extends_and_removes_preview() {
     let fake = cluster()
         .on(&format!("PUT {PATH}"), 202, deployed("replace"))
         .on(&format!("GET {PATH}"), 200, environment())
@@ -88,7 +88,7 @@ DELETE {PATH}"#
 }
 
 #[tokio::test]
-async fn a_ci_job_need_not_say_which_preview_it_ends() {
+async fn preview_down_detects_pull_request_in_ci() {
     let fake = cluster().on(&format!("DELETE {PATH}"), 202, deployed("remove"));
     let vars = [("GITLAB_CI", "true"), ("CI_MERGE_REQUEST_IID", "1423")];
     let job = User { vars: vars.map(|(name, it)| (name, it.to_owned())).into(), ..User::default() };
@@ -105,7 +105,7 @@ error: nobody knows which pull request it is
 }
 
 #[tokio::test]
-async fn what_is_not_there_is_ended_already_and_not_extended() {
+async fn missing_preview_can_be_removed_but_not_extended() {
     let gone = json!({ "message": "There is no environment '/previews/pr-1423'" });
     let fake = cluster().on(&format!("DELETE {PATH}"), 404, gone.clone()).on(&format!("GET {PATH}"), 404, gone);
     let fake = fake.on("GET /v3/environments", 200, json!({ "environments": [] }));
@@ -115,7 +115,7 @@ async fn what_is_not_there_is_ended_already_and_not_extended() {
 }
 
 #[tokio::test]
-async fn an_environment_is_made_and_removed() {
+async fn creates_and_removes_environment() {
     let path = "/v3/environments/sandbox/anna";
     let fake = cluster().on(&format!("PUT {path}"), 200, environment()).on(&format!("DELETE {path}"), 204, "");
     let made = fake.run("env create sandbox/anna --base staging --ttl 8h").await;

@@ -1,11 +1,11 @@
-//! What a user sees of releases.
+//! Tests of `ekiden release`.
 
 use crate::fake::wire::V1;
 use crate::fake::{Fake, check};
 use serde_json::json;
 
 #[tokio::test]
-async fn two_releases_differ_field_by_field() {
+async fn diff_compares_releases_by_field() {
     let release = |name: &str, image: &str, instances: u32| {
         let file = format!("project: pay\napps: {{ api: {{ image: pay-api, instances: {instances} }} }}\n");
         json!({ "project": "/pay", "name": name, "at": V1, "content": { "file": file, "images": { "api": image } } })

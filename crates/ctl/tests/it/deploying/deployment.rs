@@ -1,11 +1,11 @@
-//! What a user sees of deployments.
+//! Tests of `ekiden deployment`.
 
 use crate::fake::wire::*;
 use crate::fake::{Fake, check};
 use serde_json::json;
 
 #[tokio::test]
-async fn deployments_are_remembered() {
+async fn lists_shows_rolls_back_and_cancels_deployments() {
     let mut empty = deployment("succeeded", 0, 0, &[]);
     empty["changes"] = json!([]);
     let fake = Fake::new()

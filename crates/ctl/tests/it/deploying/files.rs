@@ -1,4 +1,4 @@
-//! What a user sees of app files: written, checked, converted and deployed.
+//! Tests of creating, validating, converting and deploying app files.
 
 use crate::fake::wire::*;
 use crate::fake::{Fake, User, check, check_started};
@@ -6,11 +6,11 @@ use serde_json::json;
 use std::fs;
 use tempfile::TempDir;
 
-/// Somebody in a directory with these files.
+/// Returns a user in a temporary directory with these files.
 fn user(files: &[(&str, &str)]) -> (TempDir, User) {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("create temp dir");
     for (name, text) in files {
-        fs::write(dir.path().join(name), text).expect("a disk with room");
+        fs::write(dir.path().join(name), text).expect("write file");
     }
     let user = User { dir: dir.path().to_owned(), ..User::default() };
     (dir, user)
@@ -28,7 +28,7 @@ environments:
 ";
 
 #[tokio::test]
-async fn the_directorys_own_file_is_deployed() {
+async fn deploys_default_file_of_directory() {
     let (_dir, user) = user(&[("ekiden.yaml", FILE)]);
     let fake = Fake::new()
         .once("GET /v2/apps/demo/web", 404, json!({ "message": "App '/demo/web' does not exist" }))
@@ -43,7 +43,7 @@ POST /v3/deploy?strict=true {"environment":"staging","apps":[{"id":"/demo/web","
 }
 
 #[tokio::test]
-async fn without_a_file_one_is_asked_for() {
+async fn fails_without_an_app_file() {
     let (_dir, user) = user(&[]);
     check(
         &user.run("", "deploy").await,
@@ -57,7 +57,7 @@ error: no file is named, and there is no ekiden.yaml here
 }
 
 #[tokio::test]
-async fn a_mistyped_field_is_an_error_unless_it_is_put_up_with() {
+async fn unknown_field_is_an_error_unless_lenient() {
     let (_dir, user) = user(&[("a.yaml", "id: /demo/web\ncmd: x\ninstnaces: 3\n")]);
     for verb in ["deploy", "validate", "convert", "app add"] {
         check(
@@ -85,7 +85,7 @@ warning: a.yaml:3:1: unknown field `instnaces`; did you mean `instances`?
 }
 
 #[tokio::test]
-async fn what_only_the_server_finds_is_shown_where_it_stands_too() {
+async fn server_side_errors_show_file_position() {
     let (_dir, user) = user(&[
         ("a.yaml", "apps:\n  a: { cmd: x }\n  b:\n    cmd: x\n    cpus: 99\n"),
         ("c.json", "{\n  \"id\": \"/c\",\n  \"cmd\": \"x\"\n}\n"),
@@ -125,7 +125,7 @@ async fn files_are_checked_without_a_cluster() {
 }
 
 #[tokio::test]
-async fn apps_go_from_one_form_into_the_other() {
+async fn converts_between_formats() {
     let (_dir, user) = user(&[("ekiden.yaml", FILE)]);
     let marathon = user.run("", "convert ekiden.yaml --to marathon").await;
     let json = marathon.trim_start_matches("-- stdout\n").trim_end_matches("-- exit 0\n");
@@ -146,7 +146,7 @@ apps:
 }
 
 #[tokio::test]
-async fn a_file_to_begin_with_is_written_once() {
+async fn init_does_not_overwrite_app_file() {
     let (dir, user) = user(&[("Dockerfile", "FROM x\nEXPOSE 3000\nCMD [\"node\", \"a.js\"]\n")]);
     check(
         &user.run("", "init /demo/web --image ekiden-demo:1 --health /health").await,
@@ -164,7 +164,7 @@ async fn a_file_to_begin_with_is_written_once() {
 }
 
 #[tokio::test]
-async fn editors_are_told_what_a_file_has() {
+async fn prints_json_schema() {
     let schema = User::default().run("", "schema -o jsonpath=$.definitions.app.properties.image.type").await;
     check(&schema, "-- stdout\nstring\n-- exit 0\n");
 }

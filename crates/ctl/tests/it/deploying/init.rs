@@ -1,4 +1,4 @@
-//! What a user sees of `ekiden init` from a compose file and from a template.
+//! Tests of `ekiden init` with a Compose file and with a template.
 
 mod compose_files;
 
@@ -8,10 +8,10 @@ use serde_json::json;
 use std::fs;
 use tempfile::TempDir;
 
-/// Somebody in a directory with this compose file.
+/// Returns a user in a temporary directory with this Compose file.
 fn user(text: &str) -> (TempDir, User) {
-    let dir = tempfile::tempdir().expect("a directory");
-    fs::write(dir.path().join("compose.yaml"), text).expect("a disk with room");
+    let dir = tempfile::tempdir().expect("create temp dir");
+    fs::write(dir.path().join("compose.yaml"), text).expect("write file");
     let user = User { dir: dir.path().to_owned(), ..User::default() };
     (dir, user)
 }
@@ -26,7 +26,7 @@ services:
 ";
 
 #[tokio::test]
-async fn a_compose_file_is_taken_over_and_deployed() {
+async fn imports_and_deploys_compose_file() {
     let (_dir, user) = user(COMPOSE);
     check(
         &user.run("", "init --from compose.yaml").await,
@@ -53,7 +53,7 @@ POST /v3/deploy?strict=true {"apps":[{"id":"/demo/web","cpus":0.1,"mem":512,"env
 }
 
 #[tokio::test]
-async fn who_only_looks_is_told_of_every_key() {
+async fn dry_run_reports_every_key() {
     let (dir, user) = user(COMPOSE);
     fs::write(dir.path().join("compose.override.yaml"), "services: {}\n").unwrap();
     let seen = user.run("", "init --from compose.yaml --dry-run").await;
@@ -77,7 +77,7 @@ async fn printed_commands_quote_their_paths() {
 }
 
 #[tokio::test]
-async fn a_folder_is_filled_once_and_renewed_later() {
+async fn template_is_created_once_and_updated_later() {
     let (dir, user) = user(COMPOSE);
     let shown = user.run("", "init --template worker hello --dry-run").await;
     assert!(shown.contains("hello/worker.mjs  ") && shown.contains("\n  | # The program needs"), "{shown}");
@@ -97,7 +97,7 @@ async fn a_folder_is_filled_once_and_renewed_later() {
     );
     check(&user.run("", "init --update hello").await, "-- stderr\nnothing in it is newer\n-- exit 0\n");
 
-    // As if an earlier release had made it, and somebody had changed it since.
+    // Simulate a project that an earlier release generated and the user has edited since.
     let file = |name: &str| dir.path().join("hello").join(name);
     let lock = fs::read_to_string(file(".ekiden-template.json")).unwrap();
     fs::write(

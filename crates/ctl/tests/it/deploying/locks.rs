@@ -1,4 +1,4 @@
-//! Locks, pins and rollbacks, as people type them.
+//! Tests of locks, pins and rollbacks.
 
 use crate::fake::wire::*;
 use crate::fake::{Fake, User, check, check_started};
@@ -21,7 +21,7 @@ fn pin(path: &str) -> Value {
 }
 
 #[tokio::test]
-async fn a_lock_says_until_when_and_is_ended_by_its_path() {
+async fn lock_prints_expiry_and_unlocks_by_path() {
     let fake = Fake::new()
         .on("POST /v3/locks", 201, lock("/staging"))
         .on("GET /v3/locks?path=/staging", 200, json!({ "locks": [pin("/staging"), lock("/staging")] }))
@@ -65,7 +65,7 @@ error: a lock needs a reason, for whoever meets it
 }
 
 #[tokio::test]
-async fn what_is_not_locked_itself_is_not_unlocked() {
+async fn unlock_ignores_lock_on_parent() {
     let fake = Fake::new().on("GET /v3/locks?path=/staging/api", 200, json!({ "locks": [lock("/staging")] }));
     check(
         &fake.run("unlock /staging/api").await,
@@ -88,7 +88,7 @@ error: /staging/api is not pinned
 }
 
 #[tokio::test]
-async fn locks_are_listed_with_who_until_when_and_why() {
+async fn lists_locks_with_owner_expiry_and_reason() {
     let fake = Fake::new().on("GET /v3/locks", 200, json!({ "locks": [lock("/staging"), pin("/pay/api")] }));
     check(
         &fake.run("locks").await,
@@ -105,7 +105,7 @@ PATH      KIND    OWNER  AGE  UNTIL                     WHY
 }
 
 #[tokio::test]
-async fn exit_6_when_somebody_else_has_locked_it() {
+async fn exit_6_when_locked_by_another_user() {
     let message = "'/demo/web' is locked by anna since 2026-11-21T05:14:52.000Z, until 2026-11-21T07:14:52.000Z: load test. \
                    Ask anna, wait, or break the lock: `ekiden unlock /demo/web --break REASON`";
     let fake = Fake::new().on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 3, V1))).on(
@@ -127,7 +127,7 @@ error: {message}
 }
 
 #[tokio::test]
-async fn a_rollback_pins_unless_it_is_told_not_to() {
+async fn rollback_pins_by_default() {
     let answer = |lock: Option<Value>| {
         let mut answer = json!({ "to": V1, "version": V2, "deploymentId": ID });
         if let Some(lock) = lock {
@@ -162,7 +162,7 @@ POST /v3/apps/demo/web/rollback?force=true {{"reason":null,"for":null,"link":nul
 }
 
 #[tokio::test]
-async fn a_version_that_is_not_there_is_not_gone_back_to() {
+async fn rollback_to_unknown_version_fails() {
     let message = format!("App '/demo/web' does not exist in version {V1}");
     let fake = Fake::new().on("POST /v3/apps/demo/web/rollback", 404, json!({ "message": message }));
     check(
@@ -193,7 +193,7 @@ async fn a_pin_names_its_version() {
 }
 
 #[tokio::test]
-async fn a_change_waits_for_others_as_long_as_it_is_told() {
+async fn change_waits_for_lock_until_timeout() {
     let line = "PUT /v2/apps/demo/web";
     let held = json!({ "message": "App is locked", "deployments": [{ "id": ID }] });
     let place = |position: u32| format!("ekiden-place: 812345-0\r\nekiden-position: {position}");

@@ -1,11 +1,11 @@
-//! What a user sees of `ekiden migrate`, between a Marathon and a cluster.
+//! Tests of `ekiden migrate` against a fake Marathon and a fake cluster.
 
 use crate::fake::wire::*;
 use crate::fake::{Fake, User, check};
 use serde_json::{Value, json};
 use std::fs;
 
-/// An app as Marathon 1.11 prints it in its list.
+/// An app as Marathon 1.11 lists it.
 fn printed(id: &str, instances: u32) -> Value {
     json!({
         "id": id, "backoffFactor": 1.15, "backoffSeconds": 1, "cpus": 0.1, "disk": 0, "executor": "", "gpus": 0,
@@ -22,7 +22,7 @@ fn printed(id: &str, instances: u32) -> Value {
     })
 }
 
-/// A Marathon with these apps and pods.
+/// A Marathon server with these apps and pods.
 fn marathon(apps: &[Value], pods: &[Value]) -> Fake {
     let groups =
         json!({ "id": "/", "groups": [{ "id": "/pay", "dependencies": ["/db"], "groups": [] }], "dependencies": [] });
@@ -33,7 +33,7 @@ fn marathon(apps: &[Value], pods: &[Value]) -> Fake {
     )
 }
 
-/// A cluster that has these apps and pods.
+/// An Ekiden cluster with these apps and pods.
 fn cluster(apps: &[Value], pods: &[Value]) -> Fake {
     Fake::new().on("GET /v2/apps", 200, json!({ "apps": apps })).on("GET /v2/pods", 200, json!(pods))
 }
@@ -49,7 +49,7 @@ fn plan(apps: &[Value], unchanged: &[&str]) -> Value {
     json!({ "token": "f00d", "changes": apps.len(), "apps": apps, "unchanged": unchanged })
 }
 
-/// The apps of each request, with how many instances each is to have.
+/// Returns each request with its apps and their instance counts.
 fn asked(fake: &Fake) -> Vec<String> {
     let one = |line: String| {
         let (request, body) = line.split_at(line.find('{').unwrap());
@@ -62,7 +62,7 @@ fn asked(fake: &Fake) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn nothing_is_done_before_somebody_says_yes_and_what_is_here_stays() {
+async fn requires_confirmation_and_keeps_existing_apps() {
     let mut gpu = printed("/ml/train", 1);
     gpu["gpus"] = json!(2);
     let apps = [printed("/pay/api", 3), printed("/pay/web", 0), printed("/pay/old", 0), gpu];
@@ -94,7 +94,7 @@ async fn nothing_is_done_before_somebody_says_yes_and_what_is_here_stays() {
 ";
     let careful = cluster();
     check(&careful.run(&line).await, &format!("{shown}nothing was changed; `--yes` does it\n{refused}"));
-    // The number of instances of what is here already is not Marathon's any more.
+    // Existing apps keep their own instance count instead of Marathon's.
     let planned = ["POST /v3/plan /pay/api=0 /pay/old=1 /pay/web=4", "POST /v3/plan /pay/api=0 /pay/web=4"];
     assert_eq!(asked(&careful), planned);
     let cluster = cluster();
@@ -106,11 +106,11 @@ async fn nothing_is_done_before_somebody_says_yes_and_what_is_here_stays() {
     assert_eq!(done[done.len() - 1], "POST /v3/deploy /pay/api=0 /pay/web=4");
     let last = cluster.changes().pop().unwrap();
     assert!(last.contains(r#""plan":"f00d""#) && last.contains(r#""dependencies":["/db"]"#), "{last}");
-    assert_eq!(marathon.changes(), [""; 0], "Marathon is only read");
+    assert_eq!(marathon.changes(), [""; 0], "migrate must not change Marathon");
 }
 
 #[tokio::test]
-async fn what_the_cluster_refuses_is_left_out_and_told() {
+async fn skips_and_reports_rejected_apps() {
     let marathon = marathon(&["/a", "/b", "/c", "/d"].map(|it| printed(it, 1)), &[]);
     let missing = json!({
         "type": "/v3/errors/E0131", "title": "A secret is missing", "status": 422, "code": "E0131",
@@ -118,7 +118,7 @@ async fn what_the_cluster_refuses_is_left_out_and_told() {
     });
     let cluster = cluster(&[], &[])
         .once("POST /v3/plan", 422, invalid(&[("/apps(2)/role", "there is no role 'prod'")]))
-        // One rule is told without a place: each is asked for alone.
+        // This error has no path, so each app is then planned separately.
         .once("POST /v3/plan", 422, &missing)
         .once("POST /v3/plan", 200, plan(&[planned("/a", "create")], &[]))
         .once("POST /v3/plan", 422, &missing)
@@ -145,13 +145,13 @@ error: 2 are not taken, for the reasons above
 }
 
 #[tokio::test]
-async fn what_differs_is_changed_where_that_is_said() {
+async fn update_flag_changes_differing_apps() {
     let theirs = pod("/side", 2, V1);
     let mut ours = pod("/side", 5, V2);
     ours["containers"][0]["resources"]["mem"] = json!(48);
     let marathon = marathon(&[printed("/web", 0)], &[theirs]);
     let cluster = cluster(&[app("/web", 3, V1)], &[ours])
-        // The second one belongs to a deployment that is taken over.
+        // The second entry belongs to a superseded deployment.
         .on("POST /v3/plan", 200, plan(&[planned("/web", "update"), planned("/else", "finish")], &[]))
         .on("PUT /v2/pods/side", 200, pod("/side", 5, V2))
         .on("POST /v3/deploy", 202, deployed(&[]));
@@ -163,7 +163,7 @@ async fn what_differs_is_changed_where_that_is_said() {
 }
 
 #[tokio::test]
-async fn a_part_of_it_becomes_files() {
+async fn writes_one_group_to_files() {
     let dir = tempfile::tempdir().unwrap();
     let user = User { dir: dir.path().to_owned(), ..User::default() };
     let mut odd = printed("/pay/odd", 1);
@@ -206,7 +206,7 @@ apps:
 }
 
 #[tokio::test]
-async fn a_marathon_that_does_not_answer_as_one_is_told_as_such() {
+async fn reports_unexpected_marathon_responses() {
     for (fake, expect) in [
         (Fake::new().on("GET /v2/apps", 401, json!({ "message": "no" })), "--marathon-login"),
         (Fake::new().on("GET /v2/apps", 404, ""), "/service/marathon"),

@@ -29,7 +29,7 @@ fn answer() -> Value {
 }
 
 #[tokio::test]
-async fn a_plan_is_told_and_can_be_saved_and_done() {
+async fn plan_is_printed_saved_and_applied() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("web.json"), FILE).unwrap();
     let user = User { dir: dir.path().to_owned(), ..User::default() };
@@ -50,7 +50,7 @@ async fn a_plan_is_told_and_can_be_saved_and_done() {
 ",
     );
     let mode = std::fs::metadata(dir.path().join("saved")).unwrap().permissions().mode();
-    assert_eq!(mode & 0o777, 0o600, "environments hold secrets");
+    assert_eq!(mode & 0o777, 0o600, "environment variables may contain secrets");
     let fake = Fake::new().on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 4, V1))).on(
         "POST /v3/deploy?strict=true",
         412,
@@ -68,7 +68,7 @@ async fn a_plan_is_told_and_can_be_saved_and_done() {
 }
 
 #[tokio::test]
-async fn nothing_to_do_ends_with_0() {
+async fn empty_plan_exits_0() {
     let user = User { stdin: FILE.to_owned(), ..User::default() };
     let nothing = json!({ "token": "f00d", "changes": 0, "apps": [], "unchanged": ["/demo/web"] });
     let fake = Fake::new().on("POST /v3/plan?strict=true", 200, nothing);

@@ -1,4 +1,4 @@
-//! A cluster out of a script: each request that is awaited, and its answer. And a user at a terminal, or a CI job.
+//! Test doubles: a scripted HTTP server, and a user at a terminal or in a CI job.
 
 pub(crate) mod wire;
 
@@ -14,10 +14,10 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
-/// What every test takes for now: 2026-11-21T05:24:52.000Z.
+/// The current time in all tests: 2026-11-21T05:24:52.000Z.
 pub(crate) const NOW_MS: u64 = 1_795_238_692_000;
 
-/// A server that answers by a script.
+/// A server that returns scripted responses.
 pub(crate) struct Fake {
     url: String,
     script: Arc<Mutex<Script>>,
@@ -27,7 +27,7 @@ pub(crate) struct Fake {
 struct Script {
     answers: VecDeque<Answer>,
     asked: Vec<String>,
-    /// Who asked, where a request said it.
+    /// The user names that requests carried.
     users: Vec<String>,
 }
 
@@ -39,7 +39,7 @@ struct Answer {
     times: Times,
 }
 
-/// How often an answer is given.
+/// How often a response is served.
 #[derive(Clone, Copy, PartialEq)]
 enum Times {
     Once,
@@ -47,10 +47,10 @@ enum Times {
 }
 
 impl Fake {
-    /// A server without answers.
+    /// Starts a server with an empty script.
     pub(crate) fn new() -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-        let url = format!("http://{}", listener.local_addr().expect("an address"));
+        let listener = TcpListener::bind("127.0.0.1:0").expect("bind a port");
+        let url = format!("http://{}", listener.local_addr().expect("local address"));
         let script = Arc::new(Mutex::new(Script::default()));
         let served = Arc::clone(&script);
         thread::spawn(move || {
@@ -62,64 +62,63 @@ impl Fake {
         Self { url, script }
     }
 
-    /// The next request of this method and path has this answer; later ones too, if no other is there.
+    /// Queues a response for this method and path. It repeats if no later one is queued.
     pub(crate) fn on(self, request: &str, status: u16, body: impl std::fmt::Display) -> Self {
         self.answer(request, status, "", body.to_string(), Times::Ever)
     }
 
-    /// The next request of this method and path has this answer, and no later one.
+    /// Queues a response for this method and path that is served only once.
     pub(crate) fn once(self, request: &str, status: u16, body: impl std::fmt::Display) -> Self {
         self.answer(request, status, "", body.to_string(), Times::Once)
     }
 
-    /// The same, with a header.
+    /// Like `on`, with an extra response header.
     pub(crate) fn with_header(self, request: &str, status: u16, header: &str, body: impl std::fmt::Display) -> Self {
         self.answer(request, status, &format!("{header}\r\n"), body.to_string(), Times::Ever)
     }
 
-    /// The next request is sent elsewhere, and no later one.
+    /// Queues a redirect that is served only once.
     pub(crate) fn redirects_once(self, request: &str, location: &str) -> Self {
         self.answer(request, 302, &format!("location: {location}\r\n"), String::new(), Times::Once)
     }
 
     fn answer(self, request: &str, status: u16, headers: &str, body: String, times: Times) -> Self {
         let answer = Answer { request: request.to_owned(), status, headers: headers.to_owned(), body, times };
-        self.script.lock().expect("no panic").answers.push_back(answer);
+        self.script.lock().expect("lock is not poisoned").answers.push_back(answer);
         self
     }
 
-    /// Where it answers.
     pub(crate) fn url(&self) -> &str {
         &self.url
     }
 
-    /// The changes that were asked for, with their bodies.
+    /// Returns the requests other than `GET`, with their bodies.
     pub(crate) fn changes(&self) -> Vec<String> {
-        let script = self.script.lock().expect("no panic");
+        let script = self.script.lock().expect("lock is not poisoned");
         script.asked.iter().filter(|it| !it.starts_with("GET ")).cloned().collect()
     }
 
-    /// Who asked, where a request said it.
+    /// Returns the user names that requests carried.
     pub(crate) fn users(&self) -> Vec<String> {
-        self.script.lock().expect("no panic").users.clone()
+        self.script.lock().expect("lock is not poisoned").users.clone()
     }
 
-    /// All that was asked for, in order; a reader of events also says behind which one.
+    /// Returns all requests in order, including the `Last-Event-ID` of event subscribers.
     pub(crate) fn asked(&self) -> Vec<String> {
-        self.script.lock().expect("no panic").asked.clone()
+        self.script.lock().expect("lock is not poisoned").asked.clone()
     }
 
-    /// Types a command line into a CI job and returns stdout, stderr and exit code as one text.
+    /// Runs a command line as a CI job and returns stdout, stderr and the exit code as one string.
     pub(crate) async fn run(&self, line: &str) -> String {
         self.run_as(&User::default(), line).await
     }
 
-    /// The same, with stdout somewhere else.
+    /// Like `run`, with stdout redirected.
     pub(crate) async fn run_into(&self, stdout: Box<dyn Write>, line: &str) -> String {
         User::default().run_into(Some(stdout), &self.url, line).await
     }
 
-    /// Types a command line and returns stdout, stderr and exit code as one text.
+    /// Runs a command line as `user` and returns stdout, stderr and the exit code as one string.
     pub(crate) async fn run_as(&self, user: &User, line: &str) -> String {
         let output = user.run(&self.url, line).await;
         output.replace(&self.url, "http://fake")
@@ -143,10 +142,10 @@ fn serve(stream: &TcpStream, script: &Mutex<Script>) -> io::Result<()> {
                 break;
             }
             if let Some(value) = header.to_ascii_lowercase().strip_prefix("content-length:") {
-                length = value.trim().parse().expect("a length");
+                length = value.trim().parse().expect("valid Content-Length");
             }
             if let Some(user) = header.to_ascii_lowercase().strip_prefix("ekiden-user:") {
-                script.lock().expect("no panic").users.push(user.trim().to_owned());
+                script.lock().expect("lock is not poisoned").users.push(user.trim().to_owned());
             }
             if let Some(id) = header.to_ascii_lowercase().strip_prefix("last-event-id:") {
                 behind = format!("behind {}", id.trim());
@@ -155,7 +154,7 @@ fn serve(stream: &TcpStream, script: &Mutex<Script>) -> io::Result<()> {
         let mut body = vec![0; length];
         reader.read_exact(&mut body)?;
         let (status, headers, answer) =
-            script.lock().expect("no panic").next(&request, &(behind + &String::from_utf8_lossy(&body)));
+            script.lock().expect("lock is not poisoned").next(&request, &(behind + &String::from_utf8_lossy(&body)));
         let mut writer = stream;
         let head = format!("HTTP/1.1 {status} X\r\ncontent-length: {}\r\n{headers}\r\n", answer.len());
         writer.write_all((head + &answer).as_bytes())?;
@@ -166,7 +165,7 @@ impl Script {
     fn next(&mut self, request: &str, body: &str) -> (u16, String, String) {
         self.asked.push(if body.is_empty() { request.to_owned() } else { format!("{request} {body}") });
         let Some(at) = self.answers.iter().position(|it| it.request == request) else {
-            return (500, String::new(), format!(r#"{{"message":"the script has no answer to {request}"}}"#));
+            return (500, String::new(), format!(r#"{{"message":"no scripted response for {request}"}}"#));
         };
         let is_last = !self.answers.iter().skip(at + 1).any(|it| it.request == request);
         let answer = &self.answers[at];
@@ -178,36 +177,35 @@ impl Script {
     }
 }
 
-/// Who types.
+/// The environment that a command runs in.
 #[derive(Clone, Default)]
 pub(crate) struct User {
-    /// What is on stdin.
     pub(crate) stdin: String,
     /// Whether stdin is a terminal.
     pub(crate) asks: bool,
-    /// Whether stdout and stderr are.
+    /// Whether stdout and stderr are terminals.
     pub(crate) terminal: bool,
-    /// Where files are.
+    /// The working and config directory.
     pub(crate) dir: PathBuf,
-    /// What the environment says.
+    /// Environment variables.
     pub(crate) vars: Vec<(&'static str, String)>,
-    /// Presses Ctrl-C when this was printed.
+    /// Sends Ctrl-C once this text is printed.
     pub(crate) interrupts_after: Option<&'static str>,
-    /// Presses Ctrl-C when this file is there.
+    /// Sends Ctrl-C once this file exists.
     pub(crate) interrupts_at: Option<PathBuf>,
-    /// From one line of a silent job to the next.
+    /// Interval between progress lines while nothing changes.
     pub(crate) heartbeat: Option<Duration>,
-    /// Who is logged in, or has set the job off.
+    /// The login name, or the user who triggered the CI job.
     pub(crate) name: Option<String>,
 }
 
 impl User {
-    /// Somebody at a terminal.
+    /// An interactive user.
     pub(crate) fn at_terminal() -> Self {
         Self { terminal: true, asks: true, ..Self::default() }
     }
 
-    /// Types a command line at a cluster of this URL; an empty one is not typed.
+    /// Runs a command line against `url`. If `url` is empty, `--url` is not set.
     pub(crate) async fn run(&self, url: &str, line: &str) -> String {
         self.run_into(None, url, line).await
     }
@@ -222,7 +220,7 @@ impl User {
         let program = ctl::grammar("ekiden");
         let code = match program.clone().try_get_matches_from(words) {
             Ok(matches) => {
-                let verb = Verb::from_arg_matches(&matches).expect("a verb");
+                let verb = Verb::from_arg_matches(&matches).expect("valid command");
                 let mut global = Global::from_arg_matches(&matches).expect("options");
                 if !url.is_empty() {
                     global.url = Some(url.to_owned());
@@ -283,19 +281,19 @@ impl User {
     }
 }
 
-/// A stream that a test reads afterwards.
+/// An in-memory output stream.
 #[derive(Clone, Default)]
 struct Captured(Arc<Mutex<Vec<u8>>>);
 
 impl Captured {
     fn text(&self) -> String {
-        String::from_utf8(self.0.lock().expect("no panic").clone()).expect("UTF-8")
+        String::from_utf8(self.0.lock().expect("lock is not poisoned").clone()).expect("UTF-8")
     }
 }
 
 impl Write for Captured {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.lock().expect("no panic").extend_from_slice(bytes);
+        self.0.lock().expect("lock is not poisoned").extend_from_slice(bytes);
         Ok(bytes.len())
     }
 
@@ -304,7 +302,8 @@ impl Write for Captured {
     }
 }
 
-/// Compares what a user sees with what is expected, which may begin on a line of its own. With `SHOW_SEEN=1` it only prints, for whoever writes a test.
+/// Asserts that the output equals `expect`, ignoring a leading newline in `expect`. With `SHOW_SEEN=1` it prints the
+/// output instead, which helps when writing a test.
 #[track_caller]
 pub(crate) fn check(seen: &str, expect: &str) {
     if std::env::var_os("SHOW_SEEN").is_some() {
@@ -316,7 +315,7 @@ pub(crate) fn check(seen: &str, expect: &str) {
     assert!(seen == expect, "expected:\n{expect}\nseen:\n{seen}");
 }
 
-/// The same, where this was said of a change and its deployment goes on.
+/// Asserts the output of a command that printed `said` and left its deployment running.
 #[track_caller]
 pub(crate) fn check_started(seen: &str, said: &str) {
     let id = wire::ID;

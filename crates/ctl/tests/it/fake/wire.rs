@@ -1,4 +1,4 @@
-//! What a server says, in the least words that its types allow.
+//! Builders of minimal valid API responses.
 
 use serde_json::{Value, json};
 
@@ -15,7 +15,7 @@ pub(crate) fn app(id: &str, instances: u32, version: &str) -> Value {
     })
 }
 
-/// The same with a health check, and so many running and healthy instances.
+/// An app with a health check and the given numbers of running and healthy instances.
 pub(crate) fn serving(id: &str, instances: u32, healthy: u32, version: &str) -> Value {
     let mut app = app(id, instances, version);
     app["healthChecks"] = json!([{
@@ -27,8 +27,7 @@ pub(crate) fn serving(id: &str, instances: u32, healthy: u32, version: &str) -> 
     app
 }
 
-/// An app or a pod in short, as `/v3/apps` has it: with this status and reason, so many instances wanted, and so many
-/// that run and are healthy.
+/// An app or pod summary from `/v3/apps`, with the given desired, running and healthy counts.
 pub(crate) fn summary(id: &str, status: &str, reason: &str, [wanted, running, healthy]: [u32; 3]) -> Value {
     let mut summary = json!({
         "id": id, "kind": "app", "status": status, "since": V1, "restarts": 0,
@@ -53,7 +52,7 @@ pub(crate) fn version(version: &str, status: &str, wanted: bool) -> Value {
     })
 }
 
-/// Why an app of this summary is so: nothing is said yet.
+/// An explain response for this summary, with no reasons yet.
 pub(crate) fn explained(of: &Value) -> Value {
     let mut explained = json!({
         "app": of["id"], "missing": of["instances"]["missing"], "waiting": [], "reasons": [], "nodes": [],
@@ -69,12 +68,12 @@ pub(crate) fn explained(of: &Value) -> Value {
     explained
 }
 
-/// The answer of `GET /v2/apps/{id}`.
+/// The response to `GET /v2/apps/{id}`.
 pub(crate) fn single(app: &Value) -> Value {
     json!({ "app": app })
 }
 
-/// An instance that runs and is healthy.
+/// A running, healthy instance.
 pub(crate) fn task(n: u32) -> Value {
     json!({
         "appId": "/demo/web", "host": "vm-1", "id": format!("demo_web.12345678-9abc-8000-8000-00000c00000{n}"),
@@ -89,15 +88,15 @@ pub(crate) const V1: &str = "2026-11-21T05:19:52.000Z";
 /// Twelve seconds old.
 pub(crate) const V2: &str = "2026-11-21T05:24:40.000Z";
 
-/// The deployment that every change here starts.
+/// The id of the deployment that every change starts.
 pub(crate) const ID: &str = "12345678-9abc-8000-8000-000010000000";
 
-/// The answer to a change.
+/// The response to a change.
 pub(crate) fn accepted(version: &str) -> Value {
     json!({ "version": version, "deploymentId": ID })
 }
 
-/// The deployment under way or ended.
+/// A running or finished deployment.
 pub(crate) fn deployment(status: &str, serving: u32, old: u32, waiting: &[&str]) -> Value {
     let counts = json!({
         "wanted": 3, "newStaged": 0, "newRunning": serving, "newServing": serving, "old": old, "oldServing": old,
@@ -111,23 +110,23 @@ pub(crate) fn deployment(status: &str, serving: u32, old: u32, waiting: &[&str])
     })
 }
 
-/// The answer of `POST /v3/deploy`; these apps are as wanted already.
+/// The response to `POST /v3/deploy`, listing the `unchanged` apps.
 pub(crate) fn deployed(unchanged: &[&str]) -> Value {
     let mut deployed = deployment("running", 0, 0, &[]);
     deployed["unchanged"] = json!(unchanged);
     deployed
 }
 
-/// What `/v3` answers where this is wrong with a body: a place in it, and why.
+/// A `/v3` validation error with these path and message pairs.
 pub(crate) fn invalid(violations: &[(&str, &str)]) -> Value {
     let violations = violations.iter().map(|(path, message)| json!({ "path": path, "message": message }));
     json!({
-        "type": "/v3/errors/E0142", "title": "The definition is not valid", "status": 422, "code": "E0142",
+        "type": "/v3/errors/E0142", "title": "Invalid definition", "status": 422, "code": "E0142",
         "detail": "it is not", "hint": "Mend it.", "violations": violations.collect::<Vec<_>>(),
     })
 }
 
-/// An app that misses instances.
+/// A launch queue with one app that is missing instances.
 pub(crate) fn waiting(delay_seconds: u64, nodes: u32, declined: u32) -> Value {
     json!({ "queue": [{
         "app": app("/demo/web", 3, V2), "count": 2, "since": V2,
@@ -142,7 +141,7 @@ pub(crate) fn waiting(delay_seconds: u64, nodes: u32, declined: u32) -> Value {
     }] })
 }
 
-/// A pod's definition, as a server prints it.
+/// A pod definition as a server returns it.
 pub(crate) fn pod(id: &str, instances: u32, version: &str) -> Value {
     json!({
         "id": id, "version": version, "labels": { "team": "demo" }, "networks": [{ "mode": "container/bridge" }],
@@ -196,7 +195,7 @@ pub(crate) fn pod_instance(n: u32, status: &str, healthy: &str) -> Value {
     with(base, times(V1))
 }
 
-/// The answer of `GET /v2/pods/{id}::status`.
+/// The response to `GET /v2/pods/{id}::status`.
 pub(crate) fn pod_status(id: &str, word: &str, wanted: u32, instances: &[Value]) -> Value {
     json!({
         "id": id, "spec": pod(id, wanted, V1), "status": word, "statusSince": V1, "instances": instances,

@@ -80,7 +80,7 @@ pub(crate) async fn destruction(
     volumes.iter().any(is_destroyed)
 }
 
-/// Warns that ending the environment at `path` destroys its volumes.
+/// Warns that removing the environment at `path` destroys its volumes.
 pub(crate) async fn environment(session: &mut Session<'_>, path: &str) {
     destruction(session, Request::get("/v3/volumes").with("app", path), |_| true).await;
 }
@@ -113,7 +113,7 @@ pub(super) fn warn_destroyed<'a>(session: &mut Session<'_>, volumes: impl IntoIt
     }
 }
 
-/// Lists volumes for a notice. Other errors than a missing route are left to the request that follows.
+/// Lists volumes for a notice. Warns if the route is missing; the next request reports any other error.
 async fn lookup(session: &mut Session<'_>, request: Request) -> Option<VolumeList> {
     match session.ask::<VolumeList>(request).await {
         Ok((list, _)) => Some(list),

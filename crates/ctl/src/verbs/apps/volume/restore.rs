@@ -11,14 +11,14 @@ use serde_json::json;
 use std::time::Duration;
 use wire::v3::{StoredVolume, VolumeRestore, VolumeRestoreRequest};
 
-/// Give a retained or unused volume back to an app.
+/// Restore a retained or unused volume to an app.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Restore {
     /// Volume ids from `ekiden volume list`, or an app for its most recently retained volumes
     #[arg(required = true, value_name = "VOLUME|APP", value_parser = text::id)]
     names: Vec<String>,
-    /// Give the volumes to this existing app instead of their own
+    /// Attach the volumes to this existing app instead of their original one
     #[arg(long, value_name = "APP", value_parser = text::id)]
     to: Option<String>,
     /// Replace this volume, if the app uses several
@@ -89,7 +89,7 @@ impl Restore {
     }
 }
 
-/// The volumes that an app lost last. Those of failed imports are restored only by id.
+/// Returns the app's most recently retained volumes. Volumes of failed imports can only be restored by id.
 fn last_retained<'a>(of_app: &[&'a StoredVolume]) -> Result<Vec<&'a StoredVolume>> {
     let retained = || of_app.iter().copied().filter(|it| it.reason.as_deref().is_some_and(|it| it != "import-failed"));
     let Some(last) = retained().map(|it| &it.retained_at).max() else {
