@@ -1,8 +1,8 @@
-//! What images are called, and what they are.
+//! Resolves image tags to digests.
 //!
-//! A tag may lead to another image tomorrow: then an instance that is replaced at night runs what nobody has deployed. So
-//! what a tag stands for is looked up once, when a definition with a new one is accepted, and kept with it. The agents ask:
-//! they reach the registries, and have the credentials.
+//! Tags can move, so a replacement instance could run an image that was never deployed. To prevent this, a tag is
+//! resolved once, when a definition that introduces it is accepted, and the digest is stored with the definition.
+//! Agents do the lookup, because they can reach the registries and have the credentials.
 
 use crate::scoped::Scoped;
 use cluster::{AppSpec, Command, GroupUpdate, PathId, State, registry_of};
@@ -15,22 +15,22 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 use wire::from_wire::Warning;
 
-/// So many names are looked up at once.
+/// Number of concurrent lookups.
 const ASKED_AT_ONCE: usize = 16;
 
-/// So many nodes are asked before a registry is taken for away.
+/// Number of nodes to try before a registry is considered unreachable.
 const NODES_ASKED: usize = 2;
 
 /// How long a request waits for all its lookups. A tag that is still unresolved then is deployed unpinned.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(12);
 
-/// A registry that was not reached is left alone for so long: not every deploy shall wait for it.
+/// How long to skip an unreachable registry, so that not every deploy waits for it.
 const LEFT_ALONE_FOR: Duration = Duration::from_mins(1);
 
-/// Looks images up. A clone is a handle to the same one.
+/// Resolves image tags. Clones share state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Images {
-    /// When each registry was not reached last.
+    /// When each registry was last found unreachable.
     silent: Arc<Mutex<BTreeMap<String, Instant>>>,
 }
 
@@ -53,7 +53,7 @@ impl Unpinned {
 type Resolution = Result<Option<String>, String>;
 
 impl Images {
-    /// Looks up what is new in a command.
+    /// Resolves the new tags in a command.
     pub(crate) async fn look_up_in(&self, control: &Scoped, command: &mut Command, unpinned: &Unpinned) {
         let mut specs = Vec::new();
         match command {
@@ -67,8 +67,7 @@ impl Images {
         self.look_up(control, &mut specs, false, unpinned).await;
     }
 
-    /// Looks up what the names of images stand for that these apps do not have yet; of all that may have changed, where
-    /// it is to be `refreshed`. Failures go to `unpinned`.
+    /// Resolves the tags that these apps do not use yet, or all tags if `refreshed`. Failures go to `unpinned`.
     pub(crate) async fn look_up(
         &self,
         control: &Scoped,
@@ -128,7 +127,7 @@ impl Images {
         if lock(&self.silent).get(registry).is_some_and(is_silent) {
             return Err(format!("a lookup in {registry} got no response less than a minute ago"));
         }
-        // One node that does not reach it says nothing of the registry.
+        // One node's failure does not prove that the registry is down.
         let (mut reasons, mut is_unresponsive) = (Vec::new(), true);
         for node in control.answering().into_iter().take(NODES_ASKED) {
             match timeout_at(deadline, control.image(&node, name, spec).next()).await {
@@ -173,7 +172,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Whether the app has an image of this name already, looked up or not.
+/// Returns whether the app already uses this image name, pinned or not.
 fn has(state: &State, spec: &AppSpec, name: &str) -> bool {
     state.live_app(&spec.id).is_some_and(|it| it.current.spec.run.tagged().any(|there| there == name))
 }

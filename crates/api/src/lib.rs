@@ -1,25 +1,25 @@
-//! The wires.
+//! The HTTP API and the cluster RPC transport.
 //!
-//! Users speak HTTP and JSON: Marathon's `/v2`, Ekiden's own `/v3`. Members and agents speak MessagePack in frames.
-//! This crate knows both forms and how they map to [`cluster`]'s types; it decides nothing.
+//! Clients use JSON over HTTP: the Marathon-compatible `/v2` and the native `/v3`. Servers and agents exchange
+//! MessagePack frames. This crate maps both to [`cluster`]'s types and makes no scheduling decisions.
 //!
-//! | read | to learn |
+//! | Module | Contents |
 //! |---|---|
-//! | [`control`] | what the API may ask of the control plane |
-//! | [`routes`] | every route |
-//! | [`from_wire`], [`to_wire`] | JSON to the cluster's types and back |
-//! | [`v2`], [`v3`] | the JSON types |
-//! | [`codes`], `problem` | how `/v3` says no |
-//! | [`definition`] | how definitions are read without a cluster |
-//! | [`ui`] | how the web UI's files reach browsers |
-//! | [`user`], `access`, `scoped` | who a request is from, what he may do, what there is for him |
-//! | [`limits`] | how much of everything a request may bring |
-//! | [`server`], `proxy` | how requests arrive, and how a stand-by passes them on |
-//! | [`outbound`] | how outbound HTTP requests use a proxy |
-//! | `audit`, `archive` | what is written down for months |
-//! | [`snapshot`], [`backups`] | all that is known in one file, and who writes it when |
-//! | `line` | who waits for what others hold |
-//! | [`link`] | the wire between the parts |
+//! | [`control`] | The interface to the control plane |
+//! | [`routes`] | The route table |
+//! | [`from_wire`], [`to_wire`] | Conversion between JSON and cluster types |
+//! | [`v2`], [`v3`] | JSON types |
+//! | [`codes`], `problem` | `/v3` error responses |
+//! | [`definition`] | Offline parsing of definitions |
+//! | [`ui`] | Static files of the web UI |
+//! | [`user`], `access`, `scoped` | Authentication, authorization and scoped views |
+//! | [`limits`] | Request size limits |
+//! | [`server`], `proxy` | The HTTP server, and forwarding to the leader |
+//! | [`outbound`] | Proxy settings for outbound HTTP requests |
+//! | `audit`, `archive` | The audit log and the deployment archive |
+//! | [`snapshot`], [`backups`] | Snapshots and scheduled backups |
+//! | `wait_queue` | Requests that wait for locks and deployments |
+//! | [`link`] | Cluster RPC framing |
 
 mod apps;
 mod auth;

@@ -1,13 +1,13 @@
-//! People who log in by their company's identity provider, by OpenID Connect.
+//! Single sign-on with OpenID Connect.
 //!
-//! The provider says who somebody is and in which groups, the operator what these groups may do here. Who has logged in has
-//! a token as all others, for some hours: whatever holds for tokens holds for it.
+//! The identity provider supplies the user's name and groups, and the configuration maps groups to roles. A successful
+//! login creates an ordinary, short-lived API token.
 //!
-//! - `provider`: what the provider is asked, and what of its answers is believed.
+//! - `provider`: the OIDC flows and token verification.
 //! - `client_auth`: how the server authenticates itself in the device flow.
 //! - `claims`: checks of the audience and the domain in an ID token.
 //! - `graph`: the groups that Entra ID leaves out of an ID token.
-//! - `web`: the way to it.
+//! - `http_client`: the HTTP client for the provider.
 
 mod claims;
 mod client_auth;
@@ -22,35 +22,35 @@ use serde_json::{Map, Value};
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// The group that everybody is in.
+/// The group that matches every user.
 const EVERYBODY: &str = "*";
-/// So many groups are named to who has none that counts.
+/// Maximum number of groups listed in a denial.
 const NAMED_MAX: usize = 20;
 
-/// The identity provider, as the operator has set it up.
+/// Identity provider configuration.
 #[derive(Clone, Debug)]
 pub struct Login {
-    /// What people call it.
+    /// Display name.
     pub name: String,
-    /// Its address, as it has it itself.
+    /// Issuer URL, exactly as the provider reports it.
     pub issuer: String,
-    /// As what it knows this cluster …
+    /// OAuth client ID.
     pub client_id: String,
-    /// … and by what; absent where it wants nothing.
+    /// OAuth client secret, if the provider requires one.
     pub client_secret: Option<String>,
     /// The client for `ekiden login`. If absent, the device flow uses `client_id` and `client_secret`.
     pub device_client: Option<DeviceClient>,
-    /// By which CA it is known; those that the system trusts if absent.
+    /// CA certificate for the provider. Defaults to the system's trust store.
     pub ca: Option<PathBuf>,
-    /// What it is asked for, beside who somebody is.
+    /// Scopes to request in addition to `openid`.
     pub scopes: Vec<String>,
-    /// The claim that has a person's name here.
+    /// The claim that holds the user's name.
     pub name_claim: String,
-    /// The claim that has a person's groups.
+    /// The claim that holds the user's groups.
     pub groups_claim: String,
-    /// So long a login is good.
+    /// Session lifetime.
     pub lasts: Duration,
-    /// What groups may do: of those that somebody is in, the first counts.
+    /// Role grants. The first that matches the user applies.
     pub groups: Vec<Grant>,
 }
 
@@ -63,7 +63,7 @@ pub struct DeviceClient {
     pub secret: Option<String>,
 }
 
-/// What a group may do.
+/// Grants a role and a scope to a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Grant {
     group: String,
@@ -74,18 +74,18 @@ pub struct Grant {
 }
 
 impl Grant {
-    /// Reads what an operator writes: the group's name, or `*` for everybody who logs in; a role; an app, a pod or a group
-    /// of these.
+    /// Parses a grant: a group name (or `*` for all users), a role, and the path of an app, pod or group.
     ///
     /// # Errors
-    /// What is wrong, for people.
+    ///
+    /// Returns a message for the user if any part is invalid.
     pub fn parse(group: &str, role: &str, scope: &str) -> Result<Self, String> {
         if group.is_empty() {
-            return Err("a group has a name; `*` stands for everybody who logs in".to_owned());
+            return Err("the group name is empty; use `*` to match every user".to_owned());
         }
         let names = Role::ALL.map(Role::name).join(", ");
-        let role = Role::parse(role).ok_or_else(|| format!("`{role}` is no role: there are {names}"))?;
-        let scope = PathId::parse(scope).map_err(|why| format!("`{scope}` is no scope: {why}"))?;
+        let role = Role::parse(role).ok_or_else(|| format!("unknown role `{role}`; expected one of {names}"))?;
+        let scope = PathId::parse(scope).map_err(|why| format!("invalid scope `{scope}`: {why}"))?;
         Ok(Self { group: group.to_owned(), role, scope, domains: Vec::new() })
     }
 
@@ -113,7 +113,7 @@ impl Grant {
     }
 }
 
-/// Who has logged in, as the provider says.
+/// A user authenticated by the provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Person {
     pub(crate) name: String,
@@ -122,25 +122,25 @@ pub(crate) struct Person {
     domain: Option<String>,
 }
 
-/// Why somebody is not logged in.
+/// A login failure.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
-    /// The operator has named no provider.
-    #[error("nobody logs in here: people are known by tokens alone")]
+    /// No provider is configured.
+    #[error("single sign-on is not configured; log in with a token")]
     Unknown,
-    /// The provider does not answer.
+    /// The provider is unavailable.
     #[error("{0}")]
     Away(String),
-    /// The provider, or what it says, is not as the operator has it.
+    /// The provider or its response does not match the configuration.
     #[error("{0}")]
     Unfit(String),
-    /// What was begun cannot be brought to its end.
+    /// The login cannot be completed.
     #[error("{0}")]
     Unfinished(String),
-    /// Nothing is for the groups that somebody is in.
-    #[error("'{name}' may do nothing here: {reason}")]
+    /// No grant matches the user.
+    #[error("'{name}' has no access: {reason}")]
     NoRole {
-        /// Who.
+        /// The user's name.
         name: String,
         /// The groups or the domain that no grant matches.
         reason: String,
@@ -151,14 +151,14 @@ fn groups_seen(groups: &[String]) -> String {
     let more = groups.len().saturating_sub(NAMED_MAX);
     let named: Vec<_> = groups.iter().take(NAMED_MAX).map(|it| format!("'{}'", it.escape_debug())).collect();
     match (groups, more) {
-        ([], _) => "the provider names no group that he is in".to_owned(),
-        (_, 0) => format!("no role is for his groups {}", named.join(", ")),
-        _ => format!("no role is for his groups {} and {more} more", named.join(", ")),
+        ([], _) => "the provider reported no groups for this user".to_owned(),
+        (_, 0) => format!("no role is granted to the groups {}", named.join(", ")),
+        _ => format!("no role is granted to the groups {} and {more} more", named.join(", ")),
     }
 }
 
 impl Login {
-    /// Whether all that is needed of somebody is among these claims.
+    /// Returns whether these claims contain everything needed to choose a grant.
     fn is_enough(&self, claims: &Map<String, Value>) -> bool {
         let needs_domain = self.groups.iter().any(|it| !it.domains.is_empty());
         [&self.name_claim, &self.groups_claim].iter().all(|it| claim(claims, it).is_some())
@@ -186,25 +186,25 @@ impl Login {
         }
     }
 
-    /// Reads who it is of what the provider says.
+    /// Extracts the user from the claims.
     fn person(&self, claims: &Map<String, Value>) -> Result<Person, Fault> {
         let Self { name: provider, name_claim, .. } = self;
         let name = claim(claims, name_claim).and_then(Value::as_str).ok_or_else(|| {
             let there: Vec<_> = claims.keys().map(String::as_str).collect();
             let there = there.join(", ");
             Fault::Unfit(format!(
-                "{provider} does not say the claim '{name_claim}' of you, which is to be your name, but {there}"
+                "{provider} did not send the claim '{name_claim}', which holds the user name; it sent {there}"
             ))
         })?;
         if name_claim == "email" && claims::flag(claims, "email_verified") == Some(false) {
             return Err(Fault::Unfinished(format!(
-                "{provider} does not know whether {name} is yours: have it verified there"
+                "{provider} has not verified the address {name}; verify it with the provider"
             )));
         }
         if !Principal::is_name(name) {
             let (name, max) = (name.escape_debug(), Principal::NAME_CHARS_MAX);
             return Err(Fault::Unfit(format!(
-                "'{name}' is no name here: those have at most {max} characters that can be seen"
+                "invalid user name '{name}': names have at most {max} printable characters"
             )));
         }
         let groups = match claim(claims, &self.groups_claim) {
@@ -215,10 +215,11 @@ impl Login {
         Ok(Person { name: name.to_owned(), groups, domain: claims::domain(&self.issuer, claims) })
     }
 
-    /// What the token is to be of somebody who has logged in.
+    /// Returns the options for a logged-in user's token.
     ///
     /// # Errors
-    /// Nothing is for him.
+    ///
+    /// Fails if no grant matches the user.
     pub(crate) fn terms(&self, person: &Person, sum: Sum) -> Result<TokenTerms, Fault> {
         let name = &person.name;
         let grant = self.groups.iter().find(|it| it.includes_group_of(person) && it.includes_domain_of(person));
@@ -235,7 +236,7 @@ impl Login {
     }
 }
 
-/// A claim by its name; `realm_access.roles` is the one that lies in another.
+/// Looks up a claim. A dotted name such as `realm_access.roles` refers to a nested claim.
 fn claim<'a>(claims: &'a Map<String, Value>, name: &str) -> Option<&'a Value> {
     let inner = || name.split_once('.').and_then(|(outer, rest)| claim(claims.get(outer)?.as_object()?, rest));
     claims.get(name).or_else(inner).filter(|it| !it.is_null())
@@ -271,16 +272,16 @@ mod tests {
     }
 
     #[test]
-    fn the_first_group_that_somebody_is_in_says_what_he_may() {
+    fn first_matching_group_determines_role() {
         let login = login();
         let anna = |groups: Value| may(&login, &json!({ "email": "anna@pay.example", "groups": groups }));
         let expect = |role, scope: &str| Ok(("anna@pay.example".to_owned(), role, scope.to_owned()));
         assert_eq!(anna(json!(["all", "pay"])), expect(Role::Deployer, "/pay"));
         assert_eq!(anna(json!(["pay", "sre"])), expect(Role::Admin, "/"));
-        assert_eq!(anna(json!("pay")), expect(Role::Deployer, "/pay"), "some say one without a list");
-        let refused = "'anna@pay.example' may do nothing here: no role is for his groups 'all', 'x\\n'";
+        assert_eq!(anna(json!("pay")), expect(Role::Deployer, "/pay"), "some providers send a single group as a string");
+        let refused = "'anna@pay.example' has no access: no role is granted to the groups 'all', 'x\\n'";
         assert_eq!(anna(json!(["all", "x\n"])).unwrap_err(), refused);
-        assert!(anna(Value::Null).unwrap_err().contains("names no group"));
+        assert!(anna(Value::Null).unwrap_err().contains("reported no groups"));
 
         let mut open = login.clone();
         open.groups.push(Grant::parse("*", "viewer", "/").unwrap());
@@ -327,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn names_and_groups_are_where_the_operator_says() {
+    fn uses_configured_name_and_groups_claims() {
         let claims = json!({
             "sub": "7",
             "email": "anna@pay.example",
@@ -336,7 +337,7 @@ mod tests {
             "realm_access": { "roles": ["pay"] },
             "https://pay.example/groups": ["sre"],
         });
-        assert!(may(&login(), &claims).unwrap_err().contains("have it verified there"));
+        assert!(may(&login(), &claims).unwrap_err().contains("verify it with the provider"));
         let by = |name_claim: &str, groups_claim: &str| {
             let claims_of = (name_claim.to_owned(), groups_claim.to_owned());
             may(&Login { name_claim: claims_of.0, groups_claim: claims_of.1, ..login() }, &claims)
@@ -348,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn what_an_operator_gives_a_group_is_a_role_and_a_scope() {
+    fn rejects_invalid_grants() {
         for (group, role, scope) in [("", "admin", "/"), ("a", "root", "/"), ("a", "admin", "/A b")] {
             assert!(Grant::parse(group, role, scope).is_err(), "{group} {role} {scope}");
         }

@@ -1,13 +1,13 @@
-//! The wire between the parts: field-named MessagePack in length-prefixed frames over one byte stream.
+//! Cluster RPC transport: MessagePack with named fields, in length-prefixed frames over a byte stream.
 //!
-//! A frame is a length (4 bytes, big-endian, at most [`MAX_FRAME_BYTES`]) and one value. Members and agents share a
-//! port: the first frame of every connection is a [`Greeting`] that says what is wanted; who dials says its certificate.
-//! What follows belongs to the two sides: raft messages between members, [`model::protocol::FromAgent`] and
-//! [`model::protocol::ToAgent`] otherwise.
+//! A frame is a 4-byte big-endian length (at most [`MAX_FRAME_BYTES`]) followed by one value. Servers and agents share
+//! a port. The first frame of a connection is a [`Greeting`] that selects the protocol; the client's certificate
+//! identifies it. Later frames are Raft messages between servers, or [`model::protocol::FromAgent`] and
+//! [`model::protocol::ToAgent`].
 //!
-//! Frames keep their order; a connection that breaks any rule is closed and dialled anew, nothing is skipped.
-//! Who reads says how long a frame may be by then ([`Link::allow`]) and shares a [`Budget`] with all its other
-//! connections; who sends is refused a frame that nobody would take.
+//! Frames arrive in order and are never skipped: any protocol error closes the connection, and the client reconnects.
+//! The receiver sets the frame size limit ([`Link::allow`]) and shares a [`Budget`] across its connections. The sender
+//! rejects frames that no receiver would accept.
 
 pub mod causes;
 mod reader;
@@ -20,107 +20,108 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf};
 
 pub use reader::{Budget, Frame, SMALL_FRAME_BYTES};
 
-/// No frame is longer. Longer ones are refused before they are read: a stranger cannot make us allocate.
+/// Maximum frame size. Longer frames are rejected before they are read, so an unauthenticated client cannot force a
+/// large allocation.
 pub const MAX_FRAME_BYTES: usize = 16 * 1024 * 1024;
 
-/// The first frame of every connection: what is wanted. `P` is what members tell each other about themselves, `A` what is
-/// said by who wants a certificate.
+/// The first frame of a connection, which selects the protocol. `P` describes a peer server and `A` is a certificate
+/// request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Greeting<P = (), A = ()> {
-    /// Another member of the control plane.
+    /// Another server.
     Peer(P),
-    /// A node's agent; [`model::protocol::FromAgent::Hello`] follows.
+    /// An agent. [`model::protocol::FromAgent::Hello`] follows.
     Agent {
         /// [`model::protocol::PROTOCOL`] of the agent.
         protocol: u32,
-        /// The identity of the agent that a member passes on. An agent itself says nothing here.
+        /// The agent's identity, if a server is forwarding the connection. Agents leave it empty.
         passed_on: Option<u64>,
     },
-    /// A node's agent, because a member asked it by [`model::protocol::ToAgent::Open`] to: what follows is one
-    /// [`model::protocol::Question`], and what the agent says to it until one side hangs up.
+    /// An agent responding to [`model::protocol::ToAgent::Open`]. One [`model::protocol::Question`] follows, then the
+    /// agent's responses until either side disconnects.
     Stream {
-        /// As it was told.
+        /// The ticket from the `Open` message.
         ticket: u64,
-        /// A member that did not ask shall pass the connection on to the one that leads.
+        /// Whether a server that did not issue the ticket should forward the connection to the leader.
         relay: bool,
         /// As in [`Greeting::Agent`].
         passed_on: Option<u64>,
     },
-    /// A member that passes on what its clients ask for: HTTP follows, in place of frames.
+    /// A server forwarding client requests. HTTP follows instead of frames.
     Http,
-    /// Somebody who wants a certificate, the first one or the next; the answer follows.
+    /// A request to issue or renew a certificate. The response follows.
     Certify(A),
 }
 
-/// Why a connection cannot go on.
+/// A fatal connection error.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The stream failed, or ended inside a frame.
+    /// The stream failed or ended inside a frame.
     #[error("the connection failed")]
     Io(#[from] std::io::Error),
-    /// A frame is longer than it may be: it is not read, or not sent.
-    #[error("a frame of {bytes} bytes is too long: at most {max} are taken")]
+    /// A frame exceeds the size limit and was not read or sent.
+    #[error("frame of {bytes} bytes is too long: the limit is {max}")]
     TooLong {
-        /// Its length.
+        /// The frame's length.
         bytes: usize,
-        /// The longest that is taken.
+        /// The size limit.
         max: usize,
     },
-    /// A frame was begun and not completed in time.
-    #[error("a frame did not come in time")]
+    /// A frame was not completed in time.
+    #[error("timed out reading a frame")]
     TooSlow,
-    /// A value could not be written as MessagePack.
+    /// A value could not be encoded as MessagePack.
     #[error("could not encode a message")]
     Encode(#[from] rmp_serde::encode::Error),
-    /// A frame is not the value that was awaited.
+    /// A frame did not contain the expected value.
     #[error("could not decode a message")]
     Decode(#[from] rmp_serde::decode::Error),
-    /// The other side closed the connection where a message was awaited.
+    /// The peer closed the connection while a message was expected.
     #[error("the other side closed the connection")]
     Closed,
 }
 
-/// A connection of frames.
+/// A framed connection.
 #[derive(Debug)]
 pub struct Link<S> {
     sender: Sender<S>,
     receiver: Receiver<S>,
 }
 
-/// The half of a [`Link`] that sends.
+/// The sending half of a [`Link`].
 #[derive(Debug)]
 pub struct Sender<S> {
     into: WriteHalf<S>,
-    /// What is queued and not written yet; kept when a sending is cancelled.
+    /// Bytes not yet written. Retained if a send is cancelled.
     queued: BytesMut,
 }
 
-/// The half of a [`Link`] that receives.
+/// The receiving half of a [`Link`].
 #[derive(Debug)]
 pub struct Receiver<S> {
     reader: Reader<ReadHalf<S>>,
 }
 
-/// So much may be queued before [`Sender::feed_encoded`] writes.
+/// Buffer size above which [`Sender::feed_encoded`] flushes.
 const QUEUED_BYTES: usize = 64 << 10;
 
-/// A message as the bytes of one frame, without their length. Encode once to send to many.
+/// Encodes a message as a frame payload, without the length prefix. Use it to encode once and send to many peers.
 pub fn encode<T: Serialize>(message: &T) -> Result<Bytes, Error> {
     Ok(rmp_serde::to_vec_named(message)?.into())
 }
 
-/// The message in one frame's bytes.
+/// Decodes a frame payload.
 pub fn decode<T: DeserializeOwned>(frame: &[u8]) -> Result<T, Error> {
     Ok(rmp_serde::from_slice(frame)?)
 }
 
 impl<S: AsyncRead + AsyncWrite> Link<S> {
-    /// Speaks frames over a stream, such as a connected socket, with somebody who was dialled.
+    /// Wraps an outgoing connection.
     pub fn new(stream: S) -> Self {
         Self::over(stream, MAX_FRAME_BYTES, None)
     }
 
-    /// Speaks frames with somebody who dialled: frames up to `max_frame_bytes` are taken, as long as the budget lasts.
+    /// Wraps an accepted connection. Frames are limited by `max_frame_bytes` and the shared budget.
     pub fn limited(stream: S, max_frame_bytes: usize, budget: Budget) -> Self {
         Self::over(stream, max_frame_bytes, Some(budget))
     }
@@ -131,12 +132,12 @@ impl<S: AsyncRead + AsyncWrite> Link<S> {
         Self { sender: Sender { into, queued: BytesMut::new() }, receiver }
     }
 
-    /// Takes frames up to this length from now on, as who dialled has shown who it is.
+    /// Sets the frame size limit, typically after the peer has authenticated.
     pub const fn allow(&mut self, max_frame_bytes: usize) {
         self.receiver.allow(max_frame_bytes);
     }
 
-    /// Both halves, for two tasks.
+    /// Splits the connection for use by two tasks.
     pub fn split(self) -> (Sender<S>, Receiver<S>) {
         (self.sender, self.receiver)
     }
@@ -144,15 +145,17 @@ impl<S: AsyncRead + AsyncWrite> Link<S> {
     /// Sends one message.
     ///
     /// # Errors
-    /// The connection is of no more use after any.
+    ///
+    /// Any error leaves the connection unusable.
     pub async fn send<T: Serialize>(&mut self, message: &T) -> Result<(), Error> {
         self.sender.send(message).await
     }
 
-    /// Awaits the next message; safe to cancel.
+    /// Receives the next message. Cancel safe.
     ///
     /// # Errors
-    /// The connection is of no more use after any; [`Error::Closed`] at its orderly end.
+    ///
+    /// Returns [`Error::Closed`] on a clean shutdown. Any error leaves the connection unusable.
     pub async fn receive<T: DeserializeOwned>(&mut self) -> Result<T, Error> {
         self.receiver.receive().await
     }
@@ -162,24 +165,27 @@ impl<S: AsyncWrite> Sender<S> {
     /// Sends one message.
     ///
     /// # Errors
-    /// The connection is of no more use after any.
+    ///
+    /// Any error leaves the connection unusable.
     pub async fn send<T: Serialize>(&mut self, message: &T) -> Result<(), Error> {
         self.send_encoded(encode(message)?).await
     }
 
-    /// Sends what [`encode`] made.
+    /// Sends a payload from [`encode`].
     ///
     /// # Errors
-    /// The connection is of no more use after any.
+    ///
+    /// Any error leaves the connection unusable.
     pub async fn send_encoded(&mut self, frame: Bytes) -> Result<(), Error> {
         self.feed_encoded(frame).await?;
         self.flush().await
     }
 
-    /// Queues what [`encode`] made without pushing it out; [`Sender::flush`] does.
+    /// Buffers a payload from [`encode`] until [`Sender::flush`].
     ///
     /// # Errors
-    /// The connection is of no more use after any; [`Error::TooLong`] if nobody would take the frame.
+    ///
+    /// Returns [`Error::TooLong`] if the frame exceeds the maximum size. Any error leaves the connection unusable.
     pub async fn feed_encoded(&mut self, frame: Bytes) -> Result<(), Error> {
         if frame.len() > MAX_FRAME_BYTES {
             return Err(Error::TooLong { bytes: frame.len(), max: MAX_FRAME_BYTES });
@@ -192,16 +198,17 @@ impl<S: AsyncWrite> Sender<S> {
         Ok(())
     }
 
-    /// Pushes out all that was queued.
+    /// Writes all buffered frames.
     ///
     /// # Errors
-    /// The connection is of no more use after any.
+    ///
+    /// Any error leaves the connection unusable.
     pub async fn flush(&mut self) -> Result<(), Error> {
         while self.queued.has_remaining() {
             self.into.write_buf(&mut self.queued).await?;
         }
         if self.queued.capacity() > QUEUED_BYTES {
-            // A large frame is rare, connections are many.
+            // Release the memory: large frames are rare, and there are many connections.
             self.queued = BytesMut::new();
         }
         Ok(self.into.flush().await?)
@@ -209,23 +216,25 @@ impl<S: AsyncWrite> Sender<S> {
 }
 
 impl<S: AsyncRead> Receiver<S> {
-    /// Awaits the next message; safe to cancel.
+    /// Receives the next message. Cancel safe.
     ///
     /// # Errors
-    /// The connection is of no more use after any; [`Error::Closed`] at its orderly end.
+    ///
+    /// Returns [`Error::Closed`] on a clean shutdown. Any error leaves the connection unusable.
     pub async fn receive<T: DeserializeOwned>(&mut self) -> Result<T, Error> {
         decode(&self.receive_encoded().await?.bytes)
     }
 
-    /// Takes frames up to this length from now on, as who dialled has shown who it is.
+    /// Sets the frame size limit, typically after the peer has authenticated.
     pub const fn allow(&mut self, max_frame_bytes: usize) {
         self.reader.max_frame_bytes = max_frame_bytes;
     }
 
-    /// Awaits the next frame, as [`encode`] made it; safe to cancel.
+    /// Receives the next frame without decoding it. Cancel safe.
     ///
     /// # Errors
-    /// The connection is of no more use after any; [`Error::Closed`] at its orderly end.
+    ///
+    /// Returns [`Error::Closed`] on a clean shutdown. Any error leaves the connection unusable.
     pub async fn receive_encoded(&mut self) -> Result<Frame, Error> {
         self.reader.next().await
     }
@@ -237,7 +246,7 @@ mod tests {
     use model::protocol::{FromAgent, PROTOCOL, ToAgent};
 
     #[tokio::test]
-    async fn a_greeting_and_messages_cross_in_order() {
+    async fn delivers_greeting_and_messages_in_order() {
         let (left, right) = tokio::io::duplex(64);
         let (mut left, mut right) = (Link::new(left), Link::new(right));
         let greeting = Greeting::<String>::Agent { protocol: PROTOCOL, passed_on: None };
@@ -257,7 +266,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_frame_that_is_too_long_or_no_message_ends_the_connection() {
+    async fn rejects_oversized_or_malformed_frame() {
         use tokio::io::AsyncWriteExt;
         for bytes in [&[0xff, 0xff, 0xff, 0xff][..], &[0, 0, 0, 1, 0xc1][..]] {
             let (mut left, right) = tokio::io::duplex(64);
@@ -267,14 +276,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_nobody_would_take_is_not_sent() {
+    async fn does_not_send_oversized_frame() {
         let (left, _right) = tokio::io::duplex(64);
         let sent = Link::new(left).send(&vec![0_u8; MAX_FRAME_BYTES]).await;
         assert!(matches!(sent, Err(Error::TooLong { max: MAX_FRAME_BYTES, .. })));
     }
 
     #[tokio::test]
-    async fn more_is_taken_of_one_who_was_admitted() {
+    async fn frame_limit_can_be_changed() {
         let (left, right) = tokio::io::duplex(4096);
         let (mut left, mut right) = (Link::new(left), Link::limited(right, 16, Budget::new(MAX_FRAME_BYTES)));
         left.send(&"short").await.unwrap();

@@ -1,5 +1,4 @@
-//! Reading frames: each has a longest length, a time in which it must be there, and a place in what all connections
-//! may hold together.
+//! Frame reader that enforces a size limit, a deadline and a shared memory budget.
 
 use super::Error;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -9,48 +8,48 @@ use tokio::io::{AsyncRead, AsyncReadExt, BufReader};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
-/// Frames up to here need no place in a [`Budget`]: signs of life and acknowledgements pass while it is used up.
+/// Frames up to this size bypass the [`Budget`], so heartbeats and acknowledgements get through when it is exhausted.
 pub const SMALL_FRAME_BYTES: usize = 64 << 10;
 
-/// A frame whose length was said must be there after so long …
+/// Base timeout for a frame, from when its length is read.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// … and as much more as its bytes take at this pace. Slower is no connection that anything can be done over.
+/// The timeout is extended by the frame's transfer time at this rate. Slower connections are unusable.
 const BYTES_PER_SECOND_MIN: u64 = 256 << 10;
 
-/// What is asked of the system at once.
+/// Read buffer size.
 const READ_BYTES: usize = 8 << 10;
 
-/// How many bytes of frames all connections that share it may be reading at once. A clone is the same budget.
+/// Limits the total size of the frames being read across connections. Clones share the budget.
 ///
-/// A frame waits for its place before its content is read, and has it until its message was made of it; whoever waits
-/// longer than a frame may take is hung up on. So what strangers send half of costs this much, however many they are.
+/// A frame reserves its length before its payload is read and releases it once decoded. A connection that waits past
+/// the frame deadline is closed. This bounds the memory that unauthenticated clients can hold with partial frames.
 #[derive(Clone, Debug)]
 pub struct Budget {
     free: Arc<Semaphore>,
 }
 
 impl Budget {
-    /// A budget of so many bytes; at least the longest frame of those that share it, or that one never comes.
+    /// Creates a budget. It must be at least the largest allowed frame, or such a frame can never be read.
     pub fn new(bytes: usize) -> Self {
         Self { free: Arc::new(Semaphore::new(bytes)) }
     }
 
-    /// How many bytes are left.
+    /// Returns the number of unreserved bytes.
     pub fn free_bytes(&self) -> usize {
         self.free.available_permits()
     }
 }
 
-/// One frame's content, with its place in the budget, which it has until it is dropped.
+/// A frame payload. Holds its share of the budget until dropped.
 #[derive(Debug)]
 pub struct Frame {
-    /// As [`encode`](super::encode) made it.
+    /// The output of [`encode`](super::encode).
     pub bytes: Bytes,
     _place: Option<OwnedSemaphorePermit>,
 }
 
-/// The frames of one connection. [`Reader::next`] can be cancelled: what has come of a frame is kept.
+/// Reads the frames of one connection. [`Reader::next`] is cancel safe.
 #[derive(Debug)]
 pub(super) struct Reader<R> {
     from: BufReader<R>,
@@ -61,7 +60,7 @@ pub(super) struct Reader<R> {
     partial: Option<Partial>,
 }
 
-/// A frame of which the length has come.
+/// A frame whose length has been read.
 #[derive(Debug)]
 struct Partial {
     length: usize,
@@ -114,7 +113,7 @@ impl Partial {
         while self.bytes.len() < self.length {
             let missing = self.length - self.bytes.len();
             if self.bytes.len() == self.bytes.capacity() {
-                // Memory comes with the bytes, not with the announcement of them.
+                // Allocate as data arrives instead of trusting the declared length.
                 self.bytes.reserve(missing.min(self.bytes.len().max(READ_BYTES)));
             }
             if from.read_buf(&mut (&mut self.bytes).limit(missing)).await? == 0 {
@@ -126,7 +125,7 @@ impl Partial {
 }
 
 fn cut_short() -> Error {
-    Error::Io(std::io::Error::new(std::io::ErrorKind::UnexpectedEof, "a frame was cut short"))
+    Error::Io(std::io::Error::new(std::io::ErrorKind::UnexpectedEof, "truncated frame"))
 }
 
 #[cfg(test)]
@@ -134,7 +133,7 @@ mod tests {
     use super::*;
     use tokio::io::{AsyncWriteExt, DuplexStream, duplex};
 
-    /// Not so long that its bytes bring time with them.
+    /// Just too short to extend the timeout.
     const LONG: usize = (256 << 10) - 1;
 
     fn head(length: usize) -> [u8; 4] {
@@ -146,17 +145,17 @@ mod tests {
         (left, Reader::new(right, LONG, Some(budget.clone())))
     }
 
-    /// Polls once, as a `select!` does whose other branch was faster.
+    /// Polls once and cancels, like a losing `select!` branch.
     async fn cancelled(reader: &mut Reader<DuplexStream>) {
         tokio::select! {
             biased;
-            frame = reader.next() => panic!("it is not whole: {frame:?}"),
+            frame = reader.next() => panic!("incomplete frame was returned: {frame:?}"),
             () = tokio::task::yield_now() => {}
         }
     }
 
     #[tokio::test]
-    async fn a_frame_may_come_in_pieces_and_its_reading_be_cancelled_between_them() {
+    async fn partial_reads_are_cancel_safe() {
         let budget = Budget::new(LONG);
         let (mut left, mut right) = reader(&budget);
         let content: Vec<u8> = (0..LONG).map(|it| it as u8).collect();
@@ -175,7 +174,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn memory_comes_with_the_bytes_not_with_their_announcement() {
+    async fn allocates_as_data_arrives() {
         let (mut left, mut right) = reader(&Budget::new(LONG));
         left.write_all(&head(LONG)).await.unwrap();
         left.write_all(&[7; 100]).await.unwrap();
@@ -184,7 +183,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn halves_of_frames_hold_no_more_than_the_budget_and_have_an_end() {
+    async fn partial_frames_stay_within_budget_and_time_out() {
         let budget = Budget::new(2 * LONG);
         let mut connections: Vec<_> = (0..20).map(|_| reader(&budget)).collect();
         for (left, right) in &mut connections {
@@ -197,7 +196,7 @@ mod tests {
         }
         let held = connections.iter().filter_map(|it| it.1.partial.as_ref()).map(|it| it.bytes.len()).sum::<usize>();
         assert_eq!((held, budget.free_bytes()), (2 * (LONG - 1), 0));
-        // What is small passes meanwhile.
+        // Small frames bypass the budget.
         let (mut left, mut right) = reader(&budget);
         left.write_all(&[&head(5)[..], b"alive"].concat()).await.unwrap();
         assert_eq!(&right.next().await.unwrap().bytes[..], b"alive");
@@ -206,7 +205,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_frame_longer_than_allowed_is_refused_before_it_is_read() {
+    async fn rejects_oversized_frame_before_reading_it() {
         let (mut left, mut right) = reader(&Budget::new(LONG));
         left.write_all(&head(LONG + 1)).await.unwrap();
         let refused = right.next().await.unwrap_err();

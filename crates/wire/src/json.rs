@@ -1,4 +1,4 @@
-//! JSON as strict as a control plane needs it: what is ambiguous is refused, not guessed.
+//! A strict JSON parser that rejects ambiguous input.
 
 use crate::limits::VALUES_MAX;
 use crate::words::clip;
@@ -7,11 +7,12 @@ use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visi
 use serde_json::{Map, Value};
 use std::fmt::{self, Write};
 
-/// Reads one JSON document; the mark that some editors write before it (U+FEFF in UTF-8) is passed over.
+/// Parses one JSON document, ignoring a leading UTF-8 byte order mark.
 ///
 /// # Errors
-/// The parser's text with line and column: for all that is not JSON, for a key that stands twice in one object, also
-/// where the object is a free map such as `env`, for nesting deeper than 127, and for more than [`VALUES_MAX`] values.
+///
+/// Returns an error with line and column for invalid JSON, a duplicate key (also in maps such as `env`), nesting deeper
+/// than 127, or more than [`VALUES_MAX`] values.
 pub fn parse(text: &[u8]) -> Result<Value, serde_json::Error> {
     let text = text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text);
     let mut left = VALUES_MAX;
@@ -21,15 +22,14 @@ pub fn parse(text: &[u8]) -> Result<Value, serde_json::Error> {
     Ok(value)
 }
 
-/// The first `max` places of a document where a string or key holds a NUL character, which neither Docker nor the
-/// kernel can pass on.
+/// Returns the paths of the first `max` strings or keys that contain NUL, which Docker and the kernel cannot pass on.
 pub(crate) fn nuls(fields: &Map<String, Value>, max: usize) -> Vec<String> {
     let mut found = Nuls { path: String::new(), places: Vec::new(), max };
     found.look_into(fields);
     found.places
 }
 
-/// A place is told up to this length, bytes: keys may be as long as the whole document.
+/// Reported paths are truncated to this length, because a key can be as long as the document.
 const PLACE_BYTES_MAX: usize = 256;
 
 /// A search for NUL characters.
@@ -85,7 +85,7 @@ impl Nuls {
     }
 }
 
-/// Reads a value; `left` is how many more there may be.
+/// Deserializes a value. `left` is the number of values still allowed.
 struct Strict<'a> {
     left: &'a mut usize,
 }
@@ -169,7 +169,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_ambiguous_or_not_json_is_refused() {
+    fn rejects_invalid_or_ambiguous_json() {
         for text in [
             &b""[..],
             b"{",
@@ -197,22 +197,22 @@ mod tests {
         let deep = format!("{}{}", "[".repeat(127), "]".repeat(127));
         assert!(parse(deep.as_bytes()).is_ok());
         let many = |n: usize| format!("[{}0]", "0,".repeat(n - 2));
-        assert!(parse(many(VALUES_MAX).as_bytes()).is_ok(), "the list is one of them");
+        assert!(parse(many(VALUES_MAX).as_bytes()).is_ok(), "the array counts as a value");
         let error = parse(many(VALUES_MAX + 1).as_bytes()).unwrap_err().to_string();
         assert!(error.contains("more than 524288 values at line 1"), "{error}");
     }
 
     #[test]
-    fn a_byte_order_mark_is_passed_over() {
+    fn ignores_byte_order_mark() {
         assert_eq!(parse(b"\xef\xbb\xbf{\"a\":1}").unwrap(), parse(b"{\"a\":1}").unwrap());
     }
 
     #[test]
-    fn nul_characters_are_found_with_their_paths() {
+    fn reports_paths_of_nul_characters() {
         let value = parse(br#"{"a":["x","\u0000"],"b\u0000":{"c":"\u0000"}}"#).unwrap();
         assert_eq!(nuls(value.as_object().unwrap(), 10), ["/a(1)", "/b\\u0000", "/b\\u0000/c"]);
-        assert_eq!(nuls(value.as_object().unwrap(), 2).len(), 2, "the first ones");
+        assert_eq!(nuls(value.as_object().unwrap(), 2).len(), 2, "only the first `max` paths");
         let long = parse(format!(r#"{{"{}":["\u0000"]}}"#, "k".repeat(100_000)).as_bytes()).unwrap();
-        assert!(nuls(long.as_object().unwrap(), 10)[0].len() < 300, "places are told in short");
+        assert!(nuls(long.as_object().unwrap(), 10)[0].len() < 300, "paths are truncated");
     }
 }

@@ -1,4 +1,4 @@
-//! `/v2/pods`: pods and what runs of them.
+//! `/v2/pods`: pods and their instances.
 
 use crate::context::Api;
 use crate::transport::error::{Error, Missing, json};
@@ -16,10 +16,10 @@ use wire::from_wire::{self, Problems, Warning};
 use wire::to_wire::{self, is_listed, parse_task_id};
 use wire::{time, v2};
 
-/// How often an update is repeated on what others have made of the pod meanwhile.
+/// Maximum attempts for an update that conflicts with concurrent changes.
 const ATTEMPTS: usize = 5;
 
-/// `GET /v2/pods`, and `HEAD`, by which clients ask whether there are pods at all.
+/// `GET /v2/pods`. Clients also use `HEAD` to detect pod support.
 pub(crate) async fn list(api: &Api) -> Result<Response, Error> {
     let state = api.state().await?;
     let pods = state.apps().filter(|it| is_pod(it) && !it.removing);
@@ -52,7 +52,7 @@ pub(crate) async fn create(api: &Api, request: &Request) -> Result<Response, Err
     Ok(response)
 }
 
-/// `PUT /v2/pods/{id}?force=`: the definition replaces what is there; an absent field takes its default.
+/// `PUT /v2/pods/{id}?force=`: replaces the definition. Omitted fields take their defaults.
 pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error> {
     let force = request.query.flag("force", false)?;
     let id = request.app()?;
@@ -73,7 +73,7 @@ pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error>
             Err(SubmitError::Rejected(Rejected::Changed { .. } | Rejected::NoApp { .. })) if attempt < ATTEMPTS => {}
             outcome => {
                 let applied = outcome?;
-                // What was as wanted already is answered as it is.
+                // If nothing changed, return the current pod.
                 let pod = stored(&applied, &id).unwrap_or_else(|| to_wire::pod(&current));
                 return Ok(answer(StatusCode::OK, &pod, &applied, &warnings));
             }
@@ -103,7 +103,7 @@ pub(crate) async fn list_status(api: &Api) -> Result<Response, Error> {
     ok(&pods.map(|it| to_wire::pod_status(&state, it)).collect::<Vec<_>>())
 }
 
-/// `GET /v2/pods/{id}::status`: also of a pod that was deleted, until its instances have ended.
+/// `GET /v2/pods/{id}::status`: also works for a deleted pod until its instances have stopped.
 pub(crate) async fn status(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let state = api.state().await?;
@@ -115,7 +115,7 @@ pub(crate) async fn status(api: &Api, request: &Request) -> Result<Response, Err
 pub(crate) async fn versions(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let state = api.state().await?;
-    // One that was an app's is no version of the pod.
+    // Skip versions from when this ID belonged to an app.
     let versions = pod_of(&state, &id)?.versions.iter().rev().filter(|(_, it)| it.spec.run.pod.is_some());
     ok(&versions.map(|(version, _)| time::print(*version)).collect::<Vec<_>>())
 }
@@ -131,7 +131,7 @@ pub(crate) async fn version(api: &Api, request: &Request) -> Result<Response, Er
     ok(&to_wire::pod(stored.ok_or_else(unknown)?))
 }
 
-/// `DELETE /v2/pods/{id}::instances?wipe=`: kills those that the body lists; unknown ones are passed over.
+/// `DELETE /v2/pods/{id}::instances?wipe=`: kills the instances listed in the body. Ignores unknown ones.
 pub(crate) async fn kill(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let ids = from_wire::pod_instance_ids(&request.array()?)?;
@@ -168,7 +168,7 @@ fn is_pod(app: &App) -> bool {
     app.current.spec.run.pod.is_some()
 }
 
-/// The pod that users see under this id.
+/// Returns the pod with this ID, unless it is being removed.
 fn pod_of<'a>(state: &'a State, id: &AppId) -> Result<&'a App, Error> {
     state.live_app(id).map(AsRef::as_ref).filter(|it| is_pod(it)).ok_or_else(|| no_pod(id))
 }
@@ -181,7 +181,7 @@ fn pod_exists(id: &AppId) -> Error {
     Error::Conflict(format!("A pod with id [{id}] already exists."))
 }
 
-/// Why a pod cannot be created: there is one, or an app.
+/// Returns the conflict error for an existing pod or app.
 async fn exists(api: &Api, id: AppId) -> Result<Error, Error> {
     let state = api.state().await?;
     Ok(if pod_of(&state, &id).is_ok() { pod_exists(&id) } else { Rejected::Exists { app: id }.into() })
@@ -199,7 +199,7 @@ fn read(
     Ok((spec, warnings))
 }
 
-/// The pod as the change left it; none where it changed nothing.
+/// Returns the pod after the change, or `None` if nothing changed.
 fn stored(applied: &Applied, id: &AppId) -> Option<v2::Pod> {
     applied.events.iter().find_map(|it| match it {
         Event::AppPut { version, .. } if version.spec.id == *id => Some(to_wire::pod(version)),
@@ -214,14 +214,14 @@ fn answer(status: StatusCode, pod: &v2::Pod, applied: &Applied, warnings: &[Warn
     response
 }
 
-/// The instance of a pod that this name names, unless it has ended.
+/// Returns the pod's instance with this name, unless it has terminated.
 fn instance_of<'a>(state: &'a State, pod: &AppId, name: &str) -> Option<&'a Instance> {
     let (path, id) = parse_task_id(name).ok()?;
     let instance = state.instance(id).filter(|it| it.app == *pod && is_listed(it))?;
     (pod.joined("_") == path).then_some(instance.as_ref())
 }
 
-/// Kills, and prints the instances as they are then; nothing to kill is no error.
+/// Kills the instances and returns their new state. Succeeds if there is nothing to kill.
 async fn submit_kill(
     api: &Api,
     request: &Request,

@@ -1,4 +1,4 @@
-//! The launch queue: apps that miss instances, and why.
+//! The launch queue: apps that are missing instances, and why.
 
 use crate::context::Api;
 use crate::transport::error::{Error, Missing};

@@ -1,14 +1,14 @@
-//! Label selectors: `a`, `a==x`, `a!=x`, `a in (x,y)`, `a notin (x,y)`, separated by commas, all of which must hold.
-//! A backslash takes the next character as it is.
+//! Label selectors: a comma-separated list of `a`, `a==x`, `a!=x`, `a in (x,y)` and `a notin (x,y)`, all of which must
+//! match. A backslash escapes the next character.
 
 use crate::transport::error::Error;
 use std::collections::BTreeMap;
 
-/// What must hold of an app's labels; by default nothing.
+/// Conditions on an app's labels. The default matches everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Selector(Vec<Term>);
 
-/// One of them. The label must be there for every kind, as in Marathon.
+/// One condition. As in Marathon, every kind requires the label to exist.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Term {
     Exists(String),
@@ -17,7 +17,7 @@ enum Term {
 }
 
 impl Selector {
-    /// Reads a selector.
+    /// Parses a selector.
     pub(crate) fn parse(text: &str) -> Result<Self, Error> {
         let wrong = || {
             Error::Argument(format!(
@@ -36,7 +36,7 @@ impl Selector {
         }
     }
 
-    /// Whether it holds.
+    /// Returns whether all conditions hold.
     pub(crate) fn takes(&self, labels: &BTreeMap<String, String>) -> bool {
         self.0.iter().all(|term| match term {
             Term::Exists(key) => labels.contains_key(key),
@@ -126,7 +126,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn selectors_take_what_they_say() {
+    fn parses_and_matches_selectors() {
         let labels = [("team", "pay"), ("tier", "1"), ("a b", "x,y")];
         let labels = labels.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
         for (text, expect) in [

@@ -1,4 +1,4 @@
-//! `GET /v3/apps…`: apps and pods in short, and how each is.
+//! `GET /v3/apps…`: summaries and statuses of apps and pods.
 
 use super::selector::Selector;
 use crate::context::Api;
@@ -48,15 +48,15 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
     ok(&to_wire::summary(&state, app, api.control.moment(), false))
 }
 
-/// A part of the list.
+/// A chunk of the streamed list.
 enum Part {
     Fixed(&'static str),
     App(Arc<App>),
 }
 
-/// Which apps are asked for.
+/// Filters from the query string.
 struct Filter {
-    /// Whether pods are, and apps are not; absent: both.
+    /// `true` selects pods, `false` apps, `None` both.
     pods: Option<bool>,
     group: PathId,
     statuses: Vec<String>,
@@ -72,7 +72,7 @@ impl Filter {
             Some("app") => Some(false),
             Some("pod") => Some(true),
             Some(other) => {
-                return Err(Error::Argument(format!("parameter 'kind' must be app or pod, it is '{other}'")));
+                return Err(Error::Argument(format!("parameter 'kind' must be app or pod, got '{other}'")));
             }
         };
         let group = non_empty("group").map_or(Ok(PathId::root()), PathId::parse);
@@ -81,7 +81,7 @@ impl Filter {
         let statuses: Vec<String> = statuses.map(str::to_lowercase).collect();
         if let Some(other) = statuses.iter().find(|it| Word::ALL.iter().all(|word| word.name() != it.as_str())) {
             let words = Word::ALL.map(Word::name).join(", ");
-            return Err(Error::Argument(format!("parameter 'status' must be one of {words}, it is '{other}'")));
+            return Err(Error::Argument(format!("parameter 'status' must be one of {words}, got '{other}'")));
         }
         Ok(Self {
             pods,
@@ -92,7 +92,7 @@ impl Filter {
         })
     }
 
-    /// Whether all but the status is as asked for.
+    /// Applies every filter except the status.
     fn takes(&self, app: &App) -> bool {
         let spec = &app.current.spec;
         let has_text = |it: &str| it.to_lowercase().contains(&self.text);

@@ -1,4 +1,4 @@
-//! Tasks: lists and kills.
+//! Lists and kills tasks.
 
 use super::apps::{apps_below, live_apps};
 use crate::context::Api;
@@ -24,7 +24,7 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
             "running" => "TASK_RUNNING",
             "staging" => "TASK_STAGING",
             other => {
-                return Err(Error::Argument(format!("parameter 'status' must be running or staging, it is '{other}'")));
+                return Err(Error::Argument(format!("parameter 'status' must be running or staging, got '{other}'")));
             }
         });
     }
@@ -51,7 +51,7 @@ pub(crate) async fn list_below(api: &Api, request: &Request) -> Result<Response,
     print(api, request, &state, chosen).await
 }
 
-/// An app, and those of its instances that are asked for.
+/// An app and its selected instances.
 type Chosen<'a> = (&'a App, Vec<&'a Arc<Instance>>);
 
 fn choose<'a>(
@@ -63,7 +63,7 @@ fn choose<'a>(
     apps.map(|it| (it, of(it))).collect()
 }
 
-/// As JSON, or as the lines of text that old load balancer scripts read.
+/// Renders JSON, or the plain text that legacy load balancer scripts read.
 async fn print(api: &Api, request: &Request, state: &Arc<State>, chosen: Vec<Chosen<'_>>) -> Result<Response, Error> {
     if request.prefers_text() {
         let mut text = String::new();
@@ -82,7 +82,8 @@ async fn print(api: &Api, request: &Request, state: &Arc<State>, chosen: Vec<Cho
     Ok(api.definitions.answer(pieces.collect(), Arc::clone(state), Embed::default(), api.control.moment()).await)
 }
 
-/// For each port `app_id<TAB>service port<TAB>host:port…`; an app without ports has one line with its hosts.
+/// Writes one `app_id<TAB>service port<TAB>host:port…` line per port. An app without ports gets one line with its
+/// hosts.
 fn write_lines(text: &mut String, state: &State, app: &App, instances: &[&Arc<Instance>]) {
     let name = app.id.joined("_");
     let hosts = |of: &Instance| state.node(&of.node).map_or(of.node.to_string(), |it| it.description.address.clone());
@@ -158,12 +159,11 @@ pub(crate) async fn delete(api: &Api, request: &Request) -> Result<Response, Err
     kill.carry_out(api, request, &state, &chosen).await
 }
 
-/// Whether an instance is a pod's: it is no task, and is killed as `/v2/pods` says.
+/// Returns whether the instance belongs to a pod. Those are not tasks and are killed through `/v2/pods`.
 fn is_of_pod(state: &State, instance: &Instance) -> bool {
     state.app(&instance.app).is_some_and(|it| it.current.spec.run.pod.is_some())
 }
 
-/// How instances are killed.
 struct Kill {
     scale: bool,
     force: bool,
@@ -171,7 +171,7 @@ struct Kill {
 }
 
 impl Kill {
-    /// Reads the query. `wipe` also destroys the volumes of resident instances.
+    /// Parses the query. `wipe` also destroys the volumes of resident instances.
     fn read(request: &Request) -> Result<Self, Error> {
         let scale = request.query.flag("scale", false)?;
         let force = request.query.flag("force", false)?;
@@ -182,7 +182,7 @@ impl Kill {
         Ok(Self { scale, force, wipe })
     }
 
-    /// Kills, and prints what was killed, or with `scale` the deployment that lowers the apps' numbers.
+    /// Kills the instances. Returns them, or with `scale`, the deployment that scales the apps down.
     async fn carry_out(
         &self,
         api: &Api,
@@ -198,7 +198,7 @@ impl Kill {
         }
     }
 
-    /// Proposes the kill; nothing to kill is no error.
+    /// Submits the kill command. Succeeds if there is nothing to kill.
     async fn submit(
         &self,
         api: &Api,

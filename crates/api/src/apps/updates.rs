@@ -1,4 +1,4 @@
-//! Changes of apps: create, update, roll back, restart, delete.
+//! Creates, updates, rolls back, restarts and deletes apps.
 
 use crate::context::Api;
 use crate::transport::error::{Error, Missing, json};
@@ -14,7 +14,7 @@ use serde_json::{Map, Value};
 use wire::from_wire::{self, ChangeSize, Merge, Problems, Update, Warning};
 use wire::{time, to_wire, v2};
 
-/// How often an update is repeated on what others have made of the app meanwhile.
+/// Maximum attempts for an update that conflicts with concurrent changes.
 const ATTEMPTS: usize = 5;
 
 /// `POST /v2/apps?force=`
@@ -22,7 +22,7 @@ pub(crate) async fn create(api: &Api, request: &Request) -> Result<Response, Err
     let force = request.query.flag("force", false)?;
     let definition = request.object()?;
     let id = from_wire::app_id(&definition)?;
-    // What this member has may be old: an objection counts only if it is raised by what is certainly true.
+    // The local state may be stale, so confirm a validation error with a linearizable read.
     let (spec, warnings) = match read(&id, &definition, &*api.recent().await?) {
         Err(_) => read(&id, &definition, &*api.state().await?)?,
         read => read?,
@@ -79,7 +79,7 @@ pub(crate) async fn restart(api: &Api, request: &Request) -> Result<Response, Er
     Ok(deployment_result(StatusCode::OK, &applied))
 }
 
-/// `DELETE /v2/apps/{id}?force=`; Marathon's default is to force here.
+/// `DELETE /v2/apps/{id}?force=`. As in Marathon, `force` defaults to true.
 pub(crate) async fn delete(api: &Api, request: &Request) -> Result<Response, Error> {
     let force = request.query.flag("force", true)?;
     let app = request.app()?;
@@ -88,13 +88,13 @@ pub(crate) async fn delete(api: &Api, request: &Request) -> Result<Response, Err
     Ok(deployment_result(StatusCode::OK, &applied))
 }
 
-/// What is asked of an app.
+/// A requested update to one app.
 #[derive(Debug)]
 pub(crate) struct Asked {
     pub(crate) id: AppId,
     pub(crate) update: Map<String, Value>,
     pub(crate) kind: Kind,
-    /// Where it stands in the body; empty where it is the whole.
+    /// Path of the update in the request body. Empty if it is the whole body.
     pub(crate) place: String,
 }
 
@@ -108,7 +108,7 @@ impl Asked {
     }
 }
 
-/// The apps of an array of updates.
+/// Parses an array of updates.
 fn many(request: &Request, kind: Kind) -> Result<Vec<Asked>, Error> {
     let updates = from_wire::updates(request.array()?)?;
     let is_one = updates.len() == 1;
@@ -117,14 +117,14 @@ fn many(request: &Request, kind: Kind) -> Result<Vec<Asked>, Error> {
     Ok(asked.map(|(n, (id, update))| Asked { id, update, kind, place: place(n) }).collect())
 }
 
-/// How an update meets what is there.
+/// How an update is combined with the existing app.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Merge if there is such an app, create it otherwise.
+    /// Merge into the app, or create it.
     Put,
-    /// Replace it whole, or create it.
+    /// Replace the app, or create it.
     Replace,
-    /// Merge; there must be such an app.
+    /// Merge into the app, which must exist.
     Patch(Merge),
 }
 
@@ -137,15 +137,15 @@ fn put_kind(request: &Request) -> Result<Kind, Error> {
     Ok(if partial { Kind::Put } else { Kind::Replace })
 }
 
-/// Puts all apps in one change, on the versions that were read; repeats where others were faster.
+/// Submits all apps as one change, conditional on the versions read. Retries on conflict.
 async fn change(api: &Api, request: &Request, asked: Vec<Asked>) -> Result<Response, Error> {
     let force = request.query.flag("force", false)?;
     let names_version = asked.iter().any(Asked::names_version);
     let mut attempt = 0;
     loop {
         attempt += 1;
-        // The first attempt is made on what this member has: the expected version makes sure that nothing is
-        // overwritten. Any objection to that is checked against what is certainly true.
+        // The first attempt uses the local state; the expected version prevents lost updates. Any error is confirmed
+        // with a linearizable read.
         let state = if attempt == 1 { api.recent().await? } else { api.state().await? };
         let defined = define_all(&state, &asked);
         drop(state);
@@ -173,16 +173,16 @@ fn changed(request: &Request, applied: &Applied, created: Option<&AppId>, warnin
     response
 }
 
-/// What an update makes of an app.
+/// The result of applying an update to an app.
 pub(crate) struct Defined {
     pub(crate) spec: AppSpec,
-    /// What it was made on.
+    /// The version that the update was applied to.
     pub(crate) expect: Expect,
-    /// Whether nothing but the number of instances is new.
+    /// Whether only the instance count changed.
     is_scaled: bool,
 }
 
-/// Says no more than is new: definitions are long, and every member reads them.
+/// Builds the smallest command for the change, because definitions are large and every server decodes them.
 fn command(apps: Vec<Defined>, force: bool) -> Command {
     if !apps.is_empty() && apps.iter().all(|it| it.is_scaled) {
         let scaling = |Defined { spec, expect, .. }| Scaling { app: spec.id, instances: spec.instances, expect };
@@ -191,7 +191,7 @@ fn command(apps: Vec<Defined>, force: bool) -> Command {
     Command::PutApps { apps: apps.into_iter().map(|it| (it.spec, it.expect)).collect(), force }
 }
 
-/// The definitions that come of all that is asked. What is wrong with any of them is told at once.
+/// Resolves all updates into definitions and reports all errors together.
 pub(crate) fn define_all(state: &State, asked: &[Asked]) -> Result<(Vec<Defined>, Vec<Warning>), Error> {
     let mut problems = Problems::default();
     let (mut apps, mut size) = (Vec::new(), ChangeSize::default());
@@ -211,13 +211,13 @@ pub(crate) fn define_all(state: &State, asked: &[Asked]) -> Result<(Vec<Defined>
     Ok(problems.into_result(apps)?)
 }
 
-/// The definition that comes of an update, and what it was made on.
+/// Resolves one update into a definition.
 fn define(state: &State, id: &AppId, update: Map<String, Value>, kind: Kind) -> Result<(Defined, Vec<Warning>), Error> {
     let current = app_of(state, id);
     if let (Err(_), Kind::Patch(_)) = (&current, kind) {
         return Err(Error::no_app(id));
     }
-    // Of a pod too: that an app does not take its place is said by what applies the change.
+    // Includes pods. The state machine rejects an app that would replace a pod.
     let there = state.live_app(id).map(|it| it.current.version);
     let expect = there.map_or(Expect::Absent, Expect::Version);
     let definition = match from_wire::one_update(update, there)? {
@@ -247,7 +247,7 @@ fn define(state: &State, id: &AppId, update: Map<String, Value>, kind: Kind) -> 
     Ok((Defined { spec, expect, is_scaled: false }, warnings))
 }
 
-/// Reads a definition that this cluster can carry out.
+/// Parses a definition and checks that this cluster can run it.
 fn read(id: &AppId, definition: &Map<String, Value>, state: &State) -> Result<(AppSpec, Vec<Warning>), Problems> {
     let (spec, warnings) = from_wire::app_in_cluster(id, definition, state)?;
     from_wire::check_granted("", &spec, state)?;

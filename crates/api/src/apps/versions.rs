@@ -1,4 +1,4 @@
-//! `/v2/apps/{id}/versions`: what an app was before.
+//! `/v2/apps/{id}/versions`: an app's version history.
 
 use crate::context::Api;
 use crate::transport::error::{Error, Missing};
@@ -7,7 +7,7 @@ use crate::transport::request::Request;
 use axum::response::Response;
 use wire::{time, to_wire, v2};
 
-/// `GET /v2/apps/{id}/versions`: newest first, as clients expect and Marathon does not promise.
+/// `GET /v2/apps/{id}/versions`: newest first. Clients expect this order, although Marathon does not guarantee it.
 pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let state = api.state().await?;

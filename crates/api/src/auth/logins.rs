@@ -1,4 +1,4 @@
-//! People who log in by their company's identity provider: in a browser, or on a command line.
+//! OIDC single sign-on for browsers and the CLI.
 
 use super::tokens::{greet, keep, print};
 use crate::context::Api;
@@ -16,16 +16,16 @@ use std::sync::Arc;
 use tokio::sync::OwnedSemaphorePermit;
 use wire::{from_wire, v3};
 
-/// The cookie in which a browser keeps what it has begun.
+/// Cookie that holds the state of a login in progress.
 const BEGUN: &str = "ekiden-login";
-/// So long somebody may take at the provider's, seconds: who has lost his password needs a while.
+/// Time allowed for logging in at the provider. Long enough for a password reset.
 const BEGUN_FOR_S: u64 = 30 * 60;
-/// The page to which the provider sends him back.
+/// Path that the provider redirects back to.
 const PAGE: &str = "/ui/login";
-/// A device asks so often where nothing else was told, seconds (RFC 8628 §3.2).
+/// Default polling interval of the device flow (RFC 8628 §3.2).
 const INTERVAL_S: u64 = 5;
 
-/// `POST /v3/login`: where a browser goes to log in.
+/// `POST /v3/login`: returns the provider's authorization URL.
 pub(crate) async fn begin(api: &Api, request: &Request) -> Result<Response, Error> {
     let (provider, _turn) = provider(api)?;
     let begun = provider.begin(page(request)).await?;
@@ -34,7 +34,7 @@ pub(crate) async fn begin(api: &Api, request: &Request) -> Result<Response, Erro
     Ok(response)
 }
 
-/// `POST /v3/login/code`: it has come back, and keeps a token from now on.
+/// `POST /v3/login/code`: exchanges the authorization code for a session cookie.
 pub(crate) async fn finish(api: &Api, request: &Request) -> Result<Response, Error> {
     let (provider, _turn) = provider(api)?;
     let [code, state] = from_wire::login(&request.object()?)?;
@@ -46,7 +46,7 @@ pub(crate) async fn finish(api: &Api, request: &Request) -> Result<Response, Err
     Ok(response)
 }
 
-/// `POST /v3/login/device`: what somebody types at the provider's, for a command line to be let in.
+/// `POST /v3/login/device`: starts the device flow and returns the user code.
 pub(crate) async fn begin_device(api: &Api) -> Result<Response, Error> {
     let (provider, _turn) = provider(api)?;
     let begun = provider.begin_device().await?;
@@ -60,7 +60,7 @@ pub(crate) async fn begin_device(api: &Api) -> Result<Response, Error> {
     })
 }
 
-/// `POST /v3/login/device/look`: the command line's token, once he has typed it.
+/// `POST /v3/login/device/look`: returns a token once the user has entered the code.
 pub(crate) async fn look_at_device(api: &Api, request: &Request) -> Result<Response, Error> {
     let (provider, _turn) = provider(api)?;
     let (code, interval_s) = from_wire::device(&request.object()?)?;
@@ -78,14 +78,14 @@ pub(crate) async fn look_at_device(api: &Api, request: &Request) -> Result<Respo
     Ok(response)
 }
 
-/// The provider, and the right to ask it.
+/// Returns the provider and a permit to call it.
 fn provider(api: &Api) -> Result<(&Provider, OwnedSemaphorePermit), Error> {
     let provider = api.provider.as_ref().ok_or(Fault::Unknown)?;
     Ok((provider, provider.turn().ok_or(Error::Busy { what: "logins" })?))
 }
 
-/// Our page as this browser has it. That it is ours was looked at before; that nobody else gets the code, the provider looks
-/// at too, which knows the addresses of our pages.
+/// Returns the redirect URI as this browser sees it. The origin was checked earlier, and the provider also checks the
+/// URI against its registered ones.
 fn page(request: &Request) -> String {
     let text = |name| request.headers.get(name).and_then(|it| it.to_str().ok());
     let scheme = if request.is_secure { "https" } else { "http" };
@@ -93,12 +93,12 @@ fn page(request: &Request) -> String {
     format!("{}{PAGE}", text(header::ORIGIN).map_or_else(own, str::to_owned))
 }
 
-/// Makes the token of somebody whom the provider knows: itself, and what the cluster keeps of it.
+/// Creates a token for an authenticated user. Returns the token's text and its stored record.
 async fn log_in(api: &Api, provider: &Provider, person: &Person) -> Result<(String, Arc<Token>), Error> {
     let text = new_token().map_err(|_| Error::Busy { what: "requests" })?;
     let terms = provider.login.terms(person, sum_of(&text))?;
     api.control.submit(Principal::Leader, Command::AddToken { terms: terms.clone() }).await?;
-    // Who has logged in need not see the part of the cluster that he saw before.
+    // The user's previous scope may differ from the new one.
     let TokenTerms { name, sum, role, scope, for_ms, of_login, .. } = terms;
     let since = api.control.now();
     let (by, until) = (Principal::Leader.who().to_owned(), for_ms.map(|it| since.plus_ms(it)));

@@ -1,4 +1,4 @@
-//! Tokens: by what users are known; and the session of a browser, which keeps one.
+//! API tokens and browser sessions, which store a token in a cookie.
 
 use crate::context::Api;
 use crate::transport::error::{Error, json};
@@ -14,7 +14,7 @@ use http::{HeaderValue, StatusCode, header};
 use std::sync::Arc;
 use wire::{from_wire, time, v3};
 
-/// A browser keeps a token for so long, seconds: who works every week need not say it again.
+/// Lifetime of the session cookie. Long enough that regular users need not re-enter their token.
 const KEPT_S: u64 = 30 * 24 * 60 * 60;
 
 /// `GET /v3/tokens`
@@ -46,7 +46,7 @@ pub(crate) async fn revoke(api: &Api, request: &Request) -> Result<Response, Err
     Ok(empty())
 }
 
-/// `GET /v3/session`: who asks, and what he may.
+/// `GET /v3/session`: the caller's identity and permissions.
 pub(crate) async fn session(api: &Api, request: &Request) -> Result<Response, Error> {
     let state = api.recent().await?;
     let needs_token = state.has_users() || api.config.first_token.is_some();
@@ -54,7 +54,7 @@ pub(crate) async fn session(api: &Api, request: &Request) -> Result<Response, Er
     ok(&v3::Session { provider, ..describe(&request.visitor, needs_token) })
 }
 
-/// `POST /v3/session`: has the browser keep a token, out of reach of its pages' scripts.
+/// `POST /v3/session`: stores a token in an `HttpOnly` cookie.
 pub(crate) async fn begin(api: &Api, request: &Request) -> Result<Response, Error> {
     let token = from_wire::session(&request.object()?)?;
     let state = api.state().await?;
@@ -62,7 +62,7 @@ pub(crate) async fn begin(api: &Api, request: &Request) -> Result<Response, Erro
     greet(found, &token, KEPT_S, request)
 }
 
-/// Tells a browser's person who he is, and has the browser keep his token for so long, seconds.
+/// Returns the session and sets its cookie, which lasts `for_s` seconds.
 pub(crate) fn greet(owned: &Arc<Token>, token: &str, for_s: u64, request: &Request) -> Result<Response, Error> {
     let visitor = Visitor { principal: Principal::named("", owned.name.clone()), token: Some(Arc::clone(owned)) };
     let mut response = ok(&describe(&visitor, true))?;
@@ -71,7 +71,8 @@ pub(crate) fn greet(owned: &Arc<Token>, token: &str, for_s: u64, request: &Reque
     Ok(response)
 }
 
-/// `DELETE /v3/session`: the browser forgets its token. One of a login is good for nothing then, here or `everywhere`.
+/// `DELETE /v3/session`: clears the cookie. Also revokes an OIDC session's token, or with `everywhere`, all the user's
+/// OIDC sessions.
 pub(crate) async fn end(api: &Api, request: &Request) -> Result<Response, Error> {
     let everywhere = request.query.flag("everywhere", false)?;
     if request.visitor.has_logged_in() {
@@ -82,12 +83,11 @@ pub(crate) async fn end(api: &Api, request: &Request) -> Result<Response, Error>
     Ok(response)
 }
 
-/// Has a browser keep something for so long, seconds, where no script reaches it and no other site's page has it sent.
+/// Sets a cookie for `for_s` seconds. Scripts cannot read it, and cross-site requests do not include it.
 pub(crate) fn keep(response: &mut Response, name: &str, what: &str, for_s: u64, request: &Request) {
-    // Where the page came by TLS, it is sent nowhere else.
     let secure = if request.is_secure { "; Secure" } else { "" };
     let cookie = format!("{name}={what}; Path=/; HttpOnly; SameSite=Strict; Max-Age={for_s}{secure}");
-    // A token that is known has no character that a header refuses.
+    // A known token contains only characters that are valid in a header.
     if let Ok(cookie) = HeaderValue::from_str(&cookie) {
         response.headers_mut().append(header::SET_COOKIE, cookie);
     }
@@ -100,7 +100,7 @@ fn describe(visitor: &Visitor, needs_token: bool) -> v3::Session {
         name: token.map(|it| it.name.clone()),
         role: match token {
             Some(it) => Some(it.role.name().to_owned()),
-            // Nobody is told apart.
+            // Authentication is disabled.
             None => (!needs_token).then(|| "admin".to_owned()),
         },
         scope: token.map(|it| it.scope.to_string()),

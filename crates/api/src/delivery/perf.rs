@@ -1,4 +1,4 @@
-//! What comparisons of builds have shown: kept and listed.
+//! Stores and lists performance comparison reports.
 
 use crate::context::Api;
 use crate::transport::error::{Error, json};

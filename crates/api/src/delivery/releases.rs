@@ -1,4 +1,4 @@
-//! Releases: kept, listed, and how long they take until customers have them.
+//! Stores and lists releases, and reports their lead time.
 
 use crate::context::Api;
 use crate::transport::error::{Error, Missing, json};
@@ -11,7 +11,7 @@ use http::StatusCode;
 use wire::from_wire::{self, Problems};
 use wire::{to_wire, v3};
 
-/// So many days are looked at where nobody says it, and at most.
+/// Default length of the reporting period.
 const DAYS: u32 = 30;
 const DAYS_MAX: u32 = 3_650;
 
@@ -42,7 +42,7 @@ pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error>
     let sha = release.provenance.git.sha.clone();
     let applied = api.submit(request, Command::AddRelease { project: project.clone(), release }).await?;
     let state = api.state().await?;
-    // The commit has one already: that is the answer.
+    // If the commit already has a release, return that one.
     let there = state.releases().filter(|it| *it.0 == project && applied.repeated);
     let name = there.map(|it| it.1).find(|it| it.provenance.git.sha == sha).map_or(name, |it| it.name.clone());
     let status = if applied.repeated { StatusCode::OK } else { StatusCode::CREATED };
@@ -64,20 +64,20 @@ pub(crate) async fn flow(api: &Api, request: &Request) -> Result<Response, Error
     ok(&to_wire::flow(&cluster::flow::flow(&state, since, to), now, days, to))
 }
 
-/// The project and the name of a release: the last part of its path.
+/// Splits the path into the project and the release name (the last segment).
 fn name_of(request: &Request) -> Result<(PathId, String), Error> {
     let path = path_of(request)?;
     if let Some(name) = path.segments().next_back() {
         return Ok((path.parent(), name.to_owned()));
     }
     let mut problems = Problems::default();
-    problems.invalid("/id", "must be a project and the name of a release, such as /pay/1.4.0");
+    problems.invalid("/id", "must be a project followed by a release name, such as /pay/1.4.0");
     Err(problems.into())
 }
 
 fn print(state: &State, project: &PathId, name: &str) -> Result<v3::Release, Error> {
     let unknown = || {
-        let message = format!("there is no release {name} of '{project}': `ekiden release list` shows them");
+        let message = format!("release {name} not found in project '{project}'; see `ekiden release list`");
         Error::NotFound(Missing::Other, message)
     };
     state.release(project, name).map(|it| to_wire::release(project, it, true)).ok_or_else(unknown)

@@ -1,4 +1,4 @@
-//! Has the [archive](crate::shared::archive) know how deployments end.
+//! Writes finished deployments to the [archive](crate::shared::archive).
 
 use crate::context::Api;
 use cluster::DeploymentId;
@@ -7,15 +7,15 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use wire::to_wire;
 
-/// So often is looked at what has ended.
+/// Interval between checks for finished deployments.
 const LOOK: Duration = Duration::from_secs(30);
-/// What an instance left behind may come so long after its deployment has failed, milliseconds.
+/// How long to wait for failure diagnostics after a deployment ends.
 const SETTLED_MS: u64 = 30_000;
-/// Of so many is known that they are written down, 16 bytes each: more than all files have.
+/// Maximum number of archived IDs kept in memory (16 bytes each). Exceeds what the archive files can hold.
 const KNOWN_MAX: usize = 1_000_000;
 
 impl Api {
-    /// Writes down how deployments end, until the API does.
+    /// Archives finished deployments until the API shuts down.
     pub async fn keep_archive(self) {
         let Some(archive) = self.archive.clone() else { return };
         let mut known = tokio::task::spawn_blocking(move || archive.known()).await.unwrap_or_default();
@@ -27,7 +27,7 @@ impl Api {
         }
     }
 
-    /// Writes down what has ended and is not `known` to be written.
+    /// Archives the finished deployments that are not in `known`.
     pub(crate) async fn write_down(&self, known: &mut BTreeSet<DeploymentId>) {
         let (Some(archive), Ok(state)) = (self.archive.clone(), self.control.view(Freshness::Local).await) else {
             return;
@@ -37,11 +37,11 @@ impl Api {
         for it in
             state.deployments().filter(|it| it.ended_at.is_some_and(|it| it.0 <= settled) && !known.contains(&it.id))
         {
-            lines += &serde_json::to_string(&to_wire::deployment_report(&state, it, now)).expect("our own types print");
+            lines += &serde_json::to_string(&to_wire::deployment_report(&state, it, now)).expect("wire types serialize");
             lines.push('\n');
             ids.push(it.id);
         }
-        // A member that has just begun has an old state: what is written is forgotten late.
+        // Prune late: a server that has just started has stale state.
         if known.len() > KNOWN_MAX {
             known.retain(|it| state.deployment(*it).is_some());
         }
@@ -52,7 +52,7 @@ impl Api {
         let dir = archive.journal.dir().display().to_string();
         match tokio::task::spawn_blocking(move || archive.journal.append(&lines)).await {
             Ok(Ok(())) => known.extend(ids),
-            Ok(Err(error)) => tracing::warn!(%error, dir, "how deployments ended cannot be written down"),
+            Ok(Err(error)) => tracing::warn!(%error, dir, "cannot archive finished deployments"),
             Err(_) => {}
         }
     }

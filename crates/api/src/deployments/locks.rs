@@ -1,4 +1,4 @@
-//! Locks and pins: who holds what against changes, and rollbacks, which pin.
+//! Locks, pins and rollbacks (which create pins).
 
 use crate::context::Api;
 use crate::transport::error::{Error, Missing, json};
@@ -19,7 +19,7 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
     let path = path.map_err(|error| Error::Argument(format!("parameter 'path': {error}")))?;
     let state = api.state().await?;
     let now = (api.control.now(), api.control.moment());
-    // What is locked is so by a lock on it, or on a group around it.
+    // A lock applies to its path and everything below it.
     let concerns = |lock: &PathId| {
         path.as_ref().is_none_or(|it| it == lock || lock.contains(it.as_str()) || it.contains(lock.as_str()))
     };
@@ -44,7 +44,7 @@ pub(crate) async fn add(api: &Api, request: &Request) -> Result<Response, Error>
     let is_new = pins || own.is_none();
     if is_new && !pins && terms.reason.is_empty() {
         let mut problems = from_wire::Problems::default();
-        problems.invalid("/reason", "must say why: others will wait for it");
+        problems.invalid("/reason", "must not be empty: it is shown to users who are blocked by the lock");
         return Err(problems.into());
     }
     let command = if pins {
@@ -68,7 +68,7 @@ pub(crate) async fn delete(api: &Api, request: &Request) -> Result<Response, Err
     let lock = id(request)?;
     let broken = request.query.first("break").map(|it| it.trim().to_owned());
     if broken.as_ref().is_some_and(String::is_empty) {
-        return Err(Error::Argument("parameter 'break' must say why the lock is broken".to_owned()));
+        return Err(Error::Argument("parameter 'break' must give the reason for breaking the lock".to_owned()));
     }
     api.submit(request, Command::Unlock { lock, broken }).await?;
     let mut response = Response::new(Body::empty());
@@ -99,7 +99,7 @@ pub(crate) async fn roll_back(api: &Api, request: &Request) -> Result<Response, 
         let before = state.good_version_before(there).ok_or_else(|| {
             Error::NotFound(
                 Missing::Version,
-                format!("App '{app}' has no version before that had another definition and went well"),
+                format!("App '{app}' has no earlier working version with a different definition"),
             )
         })?;
         before.version
@@ -138,12 +138,12 @@ fn accepted(request: &Request, body: &v3::Rollback) -> Response {
     response
 }
 
-/// The lock that a change has taken.
+/// Returns the lock that a command acquired.
 fn taken(api: &Api, applied: &Applied) -> Option<v3::Lock> {
     applied.lock.as_ref().map(|it| to_wire::lock(it, (api.control.now(), api.control.moment())))
 }
 
-/// A name that is none of ours is the name of nothing that exists.
+/// A malformed ID is reported as not found.
 fn id(request: &Request) -> Result<LockId, Error> {
     request.params.name.parse().map_err(|_| unknown(request))
 }

@@ -1,4 +1,4 @@
-//! `POST /v3/plan`: what `POST /v3/deploy` with the same body would do.
+//! `POST /v3/plan`: a dry run of `POST /v3/deploy`.
 
 use super::deploy::Wanted;
 use crate::context::Api;
@@ -12,7 +12,7 @@ use cluster::{AppId, Command, Order, Principal, Rejected, State};
 use control::ControlPlane;
 use wire::{to_wire, v3};
 
-/// `POST /v3/plan?strict=`: nothing is changed. To foresee a large change takes a while.
+/// `POST /v3/plan?strict=`: changes nothing. Can be slow for a large change.
 pub(crate) async fn plan(api: &Api, request: &Request) -> Result<Response, Error> {
     let wanted = Wanted::read(&request.object()?)?;
     let state = api.state().await?;
@@ -25,7 +25,7 @@ pub(crate) async fn plan(api: &Api, request: &Request) -> Result<Response, Error
     let now = api.control.moment();
     let ask = |principal, order| foresee(&state, principal, Command::Deploy { order: Box::new(order) }, now);
     let (seen, refused) = match ask(request.principal(), order.clone()) {
-        // Who only wants to know is not in anybody's way: it is told as if nobody held it.
+        // A dry run interferes with nothing, so plan as if unblocked and report the rejection.
         Err(why @ (Rejected::Locked { .. } | Rejected::Guarded(_) | Rejected::TooManyDeployments { .. })) => {
             (ask(Principal::Leader, Order { force: true, ..order })?, Some(problem::problem(&why.into())))
         }
@@ -38,14 +38,14 @@ pub(crate) async fn plan(api: &Api, request: &Request) -> Result<Response, Error
     ok(&v3::Plan { token, unchanged, refused, warnings, ..plan })
 }
 
-/// The secrets of which an app goes on with an earlier value.
+/// Returns a warning for each secret of which the app still uses an old value.
 fn outdated(state: &State, id: &str) -> Vec<v3::Violation> {
     let Some(app) = AppId::parse(id).ok().and_then(|it| state.live_app(&it)) else { return Vec::new() };
     let secrets = app.current.spec.run.secrets.values().filter(|it| state.outdated(app, it).is_some());
     let told = secrets.map(|it| v3::Violation {
         path: id.to_owned(),
         message: format!(
-            "it stays with an earlier value of the secret '{it}': `ekiden app restart {id}` gives it the newest"
+            "still uses an old value of the secret '{it}'; run `ekiden app restart {id}` to update it"
         ),
     });
     told.collect()

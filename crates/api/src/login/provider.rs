@@ -1,8 +1,7 @@
-//! What the identity provider is asked, and what of its answers is believed.
+//! The OIDC flows and token verification.
 //!
-//! A browser is sent there and comes back with a code (OpenID Connect Core §3.1, with PKCE); a command line asks for a code
-//! that its person types there (RFC 8628). Nothing of either is kept here between two requests, so any member may answer the
-//! next one: who logs in brings it.
+//! Browsers use the authorization code flow with PKCE (OpenID Connect Core §3.1), and the CLI uses the device flow (RFC
+//! 8628). The client holds all state between requests, so any server can handle the next step.
 
 use super::client_auth::{self, Credentials, Method};
 use super::web::{Silence, Web};
@@ -30,12 +29,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
-/// Where the provider's parts are is asked anew after so long: each device that waits for its person asks every few seconds.
+/// Cache lifetime of the discovery document. Waiting devices poll every few seconds.
 const KNOWN_FOR: Duration = Duration::from_mins(1);
-/// So many logins are worked on at once: strangers can begin them, and the provider shall not suffer from it.
+/// Maximum concurrent logins. Unauthenticated clients can start them and must not overload the provider.
 const AT_ONCE_MAX: usize = 32;
 
-/// The identity provider. A clone asks the same one.
+/// Client for the identity provider. Clones share state.
 #[derive(Clone, Debug)]
 pub(crate) struct Provider {
     pub(crate) login: Arc<Login>,
@@ -43,21 +42,21 @@ pub(crate) struct Provider {
     turns: Arc<Semaphore>,
 }
 
-/// A login by a browser that was begun.
+/// A browser login in progress.
 #[derive(Clone, Debug)]
 pub(crate) struct Begun {
-    /// Where the browser goes now.
+    /// The authorization URL.
     pub(crate) url: String,
-    /// What it keeps meanwhile, and nobody else sees.
+    /// The PKCE verifier, which only the browser stores.
     pub(crate) secret: String,
 }
 
-/// How far a device has come.
+/// The result of polling a device login.
 #[derive(Clone, Debug)]
 pub(crate) enum Progress {
-    /// Its person has yet to say yes: ask again after so long.
+    /// The user has not approved yet. Poll again after this interval.
     Waits(Duration),
-    /// He has logged in.
+    /// The user has logged in.
     Done(Person),
 }
 
@@ -79,7 +78,7 @@ type Metadata = ProviderMetadata<
 type Client =
     CoreClient<EndpointSet, EndpointNotSet, EndpointNotSet, EndpointNotSet, EndpointMaybeSet, EndpointMaybeSet>;
 
-/// What the provider says of itself beside what the library reads.
+/// Discovery fields that the library does not parse.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Beside {
     device_authorization_endpoint: Option<DeviceAuthorizationUrl>,
@@ -89,7 +88,7 @@ struct Beside {
 
 impl AdditionalProviderMetadata for Beside {}
 
-/// Claims that the standard does not know.
+/// Non-standard claims.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Others(Map<String, Value>);
 
@@ -99,18 +98,18 @@ impl Provider {
     pub(crate) fn new(login: Login) -> Self {
         if login.admits_any_google_account() {
             tracing::warn!(
-                "any Google account can log in: add `domains` to the [[login.groups]] entry with group = \"*\""
+                "any Google account can log in: add `domains` to the [[oidc.groups]] entry with group = \"*\""
             );
         }
         Self { login: Arc::new(login), known: Arc::default(), turns: Arc::new(Semaphore::new(AT_ONCE_MAX)) }
     }
 
-    /// The right to ask it something; `None` while too many others do.
+    /// Returns a permit to call the provider, or `None` if too many logins are in progress.
     pub(crate) fn turn(&self) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.turns).try_acquire_owned().ok()
     }
 
-    /// Begins a login by a browser, which comes back to this page of ours.
+    /// Starts a browser login that redirects back to `page`.
     pub(crate) async fn begin(&self, page: String) -> Result<Begun, Fault> {
         let metadata = self.known(&self.web()?).await?;
         let client = client(metadata, self.web_credentials()).set_redirect_uri(address(page)?);
@@ -122,11 +121,11 @@ impl Provider {
         Ok(Begun { url: url.into(), secret })
     }
 
-    /// Finds out who has come back to the page, with what the provider gave him, and what he has kept.
+    /// Completes a browser login from the authorization code and the browser's secret.
     pub(crate) async fn finish(&self, page: String, secret: &str, state: &str, code: &str) -> Result<Person, Fault> {
-        // What follows from no secret everybody knows.
+        // The state derived from an empty secret is predictable.
         if secret.is_empty() || derived("state", secret) != state {
-            let why = "this login was begun by another browser, or another one was begun since: log in again";
+            let why = "this login was started in another browser or superseded by a newer one; log in again";
             return Err(Fault::Unfinished(why.to_owned()));
         }
         let web = self.web()?;
@@ -139,12 +138,12 @@ impl Provider {
         self.person(&web, metadata, self.web_credentials(), &answer, Some(nonce)).await
     }
 
-    /// Begins a login by something that has no browser: its person types a code at the provider's.
+    /// Starts a device login, in which the user enters a code at the provider.
     pub(crate) async fn begin_device(&self) -> Result<CoreDeviceAuthorizationResponse, Fault> {
         let web = self.web()?;
         let metadata = self.known(&web).await?;
         let Some(url) = metadata.additional_metadata().device_authorization_endpoint.clone() else {
-            let why = format!("{} lets nobody log in from a command line: have an admin make a token", self.login.name);
+            let why = format!("{} does not support command-line login; ask an admin for a token", self.login.name);
             return Err(Fault::Unfit(why));
         };
         let (credentials, mut rejection) = (self.device_credentials(), None);
@@ -163,17 +162,18 @@ impl Provider {
         Err(self.device_client_rejected(rejection))
     }
 
-    /// Asks once whether the person of a device has said yes, which asks every so many seconds.
+    /// Polls a device login once. `interval_s` is the client's current polling interval.
     pub(crate) async fn look_at_device(&self, code: &str, interval_s: u64) -> Result<Progress, Fault> {
         let web = self.web()?;
         let metadata = self.known(&web).await?;
-        // The library wants all of the provider's first answer, and looks at these two of it.
+        // The library requires a complete device authorization response, but only the code and the interval matter.
         let device = json!({
             "device_code": code, "interval": interval_s,
             "user_code": "", "verification_uri": self.login.issuer, "expires_in": KNOWN_FOR.as_secs(),
         });
         let device: CoreDeviceAuthorizationResponse = serde_json::from_value(device).map_err(|it| self.unfit(&it))?;
-        // It would wait and ask again by itself; here the device does that, and no answer is on its way by then.
+        // The library would sleep and poll again. Intercept the sleep, when no request is in flight, and let the client
+        // poll instead.
         let (tell, mut told) = mpsc::unbounded_channel();
         let (credentials, mut rejection) = (self.device_credentials(), None);
         for method in self.device_methods(&metadata) {
@@ -202,8 +202,8 @@ impl Provider {
         Err(self.device_client_rejected(rejection))
     }
 
-    /// Reads who it is, once the provider's keys say that it is the provider who says so. They were asked for after the
-    /// login was begun, so that none is missing that came meanwhile.
+    /// Verifies the ID token and returns its user. `metadata` was fetched after the login started, so it includes any
+    /// new signing keys.
     async fn person(
         &self,
         web: &Web,
@@ -212,7 +212,7 @@ impl Provider {
         answer: &CoreTokenResponse,
         nonce: Option<Nonce>,
     ) -> Result<Person, Fault> {
-        let missing = || Fault::Unfit(format!("{} does not say who you are: it sends no ID token", self.login.name));
+        let missing = || Fault::Unfit(format!("{} did not send an ID token", self.login.name));
         let token = answer.id_token().ok_or_else(missing)?;
         let graph_host = metadata.additional_metadata().msgraph_host.clone();
         let client = client(metadata, credentials);
@@ -229,7 +229,7 @@ impl Provider {
             let groups = graph::groups(web, &self.login, graph_host.as_deref(), answer.access_token()).await?;
             claims.insert(self.login.groups_claim.clone(), groups.into());
         }
-        // Many keep the token short, and say the rest to who asks.
+        // Many providers keep the token small and serve the other claims from the user info endpoint.
         if !self.login.is_enough(&claims)
             && let Ok(request) = client.user_info(answer.access_token().clone(), Some(subject))
         {
@@ -275,7 +275,7 @@ impl Provider {
         Web::new(&self.login).map_err(|it| self.away(&it))
     }
 
-    /// Where its parts are, as it said lately.
+    /// Returns the discovery document, from the cache if it is recent.
     async fn known(&self, web: &Web) -> Result<Metadata, Fault> {
         let known = self.known.lock().unwrap_or_else(PoisonError::into_inner).clone();
         match known.filter(|it| it.0.elapsed() < KNOWN_FOR) {
@@ -284,15 +284,15 @@ impl Provider {
         }
     }
 
-    /// Where its parts are, and its keys, as it says now.
+    /// Fetches the discovery document and the signing keys.
     async fn ask(&self, web: &Web) -> Result<Metadata, Fault> {
         let issuer = IssuerUrl::new(self.login.issuer.clone()).map_err(|it| self.unfit(&it))?;
         let metadata = Metadata::discover_async(issuer, web).await.map_err(|error| match error {
             DiscoveryError::Request(silence) => self.away(&silence),
             DiscoveryError::Response(status, ..) if status.is_server_error() => {
-                self.away(&format!("it answers {status}"))
+                self.away(&format!("it responded with {status}"))
             }
-            DiscoveryError::Validation(why) => self.unfit(&format!("`issuer` is not what it calls itself: {why}")),
+            DiscoveryError::Validation(why) => self.unfit(&format!("`issuer` does not match its discovery document: {why}")),
             other => self.unfit(&other),
         })?;
         *self.known.lock().unwrap_or_else(PoisonError::into_inner) = Some((Instant::now(), metadata.clone()));
@@ -301,15 +301,15 @@ impl Provider {
 
     fn away(&self, why: &dyn Display) -> Fault {
         let Login { name, issuer, .. } = &*self.login;
-        Fault::Away(format!("{name} was not reached at {issuer}: {why}"))
+        Fault::Away(format!("cannot reach {name} at {issuer}: {why}"))
     }
 
     fn unfit(&self, why: &dyn Display) -> Fault {
         let Login { name, issuer, .. } = &*self.login;
-        Fault::Unfit(format!("{name} at {issuer} does not fit what is set up here: {why}"))
+        Fault::Unfit(format!("{name} at {issuer} does not match the OIDC configuration: {why}"))
     }
 
-    /// What it means that the provider gives no token.
+    /// Converts a token endpoint error.
     fn refused<T>(&self, error: RequestTokenError<Silence, StandardErrorResponse<T>>) -> Fault
     where
         T: ErrorResponseType + Display + 'static,
@@ -322,13 +322,13 @@ impl Provider {
         let name = &self.login.name;
         match answer.error().to_string().as_str() {
             "invalid_client" | "unauthorized_client" => self.unfit(&format!(
-                "it does not take this cluster as its client, by `client_id` and its secret: {answer}"
+                "it rejected `client_id` or the client secret: {answer}"
             )),
             "access_denied" | "authorization_declined" => {
-                Fault::Unfinished(format!("{name} was told not to let you in: {answer}"))
+                Fault::Unfinished(format!("{name} denied access: {answer}"))
             }
             "expired_token" | "invalid_grant" | "bad_verification_code" => {
-                Fault::Unfinished(format!("{name} does not know this login any more: log in again ({answer})"))
+                Fault::Unfinished(format!("the login has expired or is unknown to {name}; log in again ({answer})"))
             }
             _ => self.unfit(&answer),
         }
@@ -336,16 +336,16 @@ impl Provider {
 
     fn not_believed(&self, error: &ClaimsVerificationError) -> Fault {
         match error {
-            // It was made a moment ago.
+            // The token was just issued, so the clocks must differ.
             ClaimsVerificationError::Expired(why) => {
-                self.unfit(&format!("its clock and that of this member are apart: {why}"))
+                self.unfit(&format!("its clock differs from this server's: {why}"))
             }
             ClaimsVerificationError::InvalidNonce(_) => {
-                Fault::Unfinished("this answer of the provider is for another login: log in again".to_owned())
+                Fault::Unfinished("the provider's response belongs to another login; log in again".to_owned())
             }
             other => {
                 let cause = other.source().map(|it| format!(": {it}")).unwrap_or_default();
-                self.unfit(&format!("what it says of you is not believed: {other}{cause}"))
+                self.unfit(&format!("the ID token failed verification: {other}{cause}"))
             }
         }
     }
@@ -369,19 +369,18 @@ fn device_client(metadata: &Metadata, credentials: Credentials<'_>, method: Meth
     client(metadata.clone(), credentials).set_auth_type(auth_type)
 }
 
-/// What both sides know a login by, and what the provider puts into its answer: each follows from the secret, which does not
-/// follow from them.
+/// Derives the `state` or `nonce` parameter from the secret with a one-way hash.
 fn derived(what: &str, secret: &str) -> String {
     URL_SAFE_NO_PAD.encode(Sha256::digest(format!("{what} {secret}")))
 }
 
 fn address(page: String) -> Result<RedirectUrl, Fault> {
     let unusable =
-        |_| Fault::Unfinished("the address of this page is none that the provider could send you back to".to_owned());
+        |_| Fault::Unfinished("the address of this page is not a valid redirect URL".to_owned());
     RedirectUrl::new(page).map_err(unusable)
 }
 
-/// All claims of a token whose signature was found to be good.
+/// Decodes all claims of a token. The signature must already be verified.
 fn payload(token: &str) -> Map<String, Value> {
     let middle = token.split('.').nth(1).and_then(|it| URL_SAFE_NO_PAD.decode(it).ok());
     middle.and_then(|it| serde_json::from_slice(&it).ok()).unwrap_or_default()

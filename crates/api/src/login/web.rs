@@ -1,4 +1,4 @@
-//! The way to the identity provider: one request after another, none for long, and no redirection is followed.
+//! HTTP client for the identity provider. Requests are sequential, have a short timeout and do not follow redirects.
 
 use super::Login;
 use futures::future::BoxFuture;
@@ -9,21 +9,20 @@ use openidconnect::{AsyncHttpClient, HttpRequest, HttpResponse};
 use std::error::Error;
 use std::time::Duration;
 
-/// A provider that takes longer for an answer is away. A login needs up to five of them, and a page waits for 20 s.
+/// Request timeout. A login needs up to five requests, and the UI waits for 20 s.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(5);
-/// No answer is longer: those with its keys have some KiB.
+/// Maximum response size. Key sets take a few KiB.
 const ANSWER_BYTES_MAX: usize = 1024 * 1024;
 
-/// Asks the provider.
 pub(super) struct Web(Client);
 
-/// Why there is no answer, for people.
+/// A failed request, with a message for the user.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(super) struct Silence(pub(super) String);
 
 impl Web {
-    /// It lives as long as one login, so that a CA that was renewed is read anew.
+    /// Creates a client for one login, so that a renewed CA file is picked up.
     pub(super) fn new(login: &Login) -> Result<Self, Silence> {
         let trust = login.ca.clone().map_or(Trust::System, Trust::File);
         let uses_tls = login.issuer.starts_with("https:");
@@ -37,7 +36,7 @@ impl Web {
             let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await.map_err(|it| Silence(it.to_string()))?;
             Ok(HttpResponse::from_parts(head, body.to_bytes().into()))
         };
-        let late = |_| Err(Silence(format!("no answer within {} s", ANSWERED_WITHIN.as_secs())));
+        let late = |_| Err(Silence(format!("no response within {} s", ANSWERED_WITHIN.as_secs())));
         tokio::time::timeout(ANSWERED_WITHIN, exchange).await.unwrap_or_else(late)
     }
 }
@@ -53,13 +52,12 @@ impl<'c> AsyncHttpClient<'c> for Web {
 
 fn why(error: &(dyn Error + 'static)) -> String {
     match Fault::of(error) {
-        Some(fault @ Fault::Authority(_)) => format!("{fault}: `ca_file` names it, where it is the company's own"),
+        Some(fault @ Fault::Authority(_)) => format!("{fault}; if the provider uses a private CA, set `ca_file`"),
         Some(fault) => fault.to_string(),
         None => cause(error),
     }
 }
 
-/// What lies at the bottom of an error.
 fn cause(error: &dyn Error) -> String {
     error.source().map_or_else(|| error.to_string(), cause)
 }

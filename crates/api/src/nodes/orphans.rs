@@ -1,4 +1,4 @@
-//! Containers that no assignment covers: listed, adopted, removed.
+//! Lists, adopts and removes orphans: containers without an assignment.
 
 use crate::context::Api;
 use crate::transport::error::{Error, Missing};
@@ -17,10 +17,10 @@ use std::time::Duration;
 use tokio::time::timeout;
 use wire::{to_wire, v3};
 
-/// So many agents are asked at once.
+/// Number of agents queried concurrently.
 const ASKED_AT_ONCE: usize = 16;
 
-/// An agent says in this time what it remembers.
+/// Timeout for an agent's response.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
 
 /// `GET /v3/orphans`
@@ -29,26 +29,26 @@ pub(crate) async fn list(api: &Api) -> Result<Response, Error> {
     ok(&v3::OrphanList { orphans: state.nodes().flat_map(|it| to_wire::orphans(it)).collect() })
 }
 
-/// `DELETE /v3/orphans/{orphan}`: has a container that no assignment covers ended and removed.
+/// `DELETE /v3/orphans/{orphan}`: stops and removes an orphan.
 pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Error> {
     let instance = parse(&request.params.name)?;
     api.submit(request, Command::RemoveOrphans { instances: vec![instance] }).await?;
-    tracing::info!(orphan = %instance, by = request.peer, "an orphan is to be removed");
+    tracing::info!(orphan = %instance, by = request.peer, "orphan marked for removal");
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-/// `GET /v3/orphans/adoption?id=`: agents are asked, and it is played on a copy of the cluster.
+/// `GET /v3/orphans/adoption?id=`: queries the agents and performs a dry run.
 pub(crate) async fn foresee_adoption(api: &Api, request: &Request) -> Result<Response, Error> {
     let (told, _) = look(api, request).await?;
     ok(&told)
 }
 
-/// `POST /v3/orphans/adoption?id=`: app by app, so that what speaks against one keeps no other from it.
+/// `POST /v3/orphans/adoption?id=`: adopts each app separately, so that one rejection does not block the others.
 pub(crate) async fn adopt(api: &Api, request: &Request) -> Result<Response, Error> {
     let (mut told, all) = look(api, request).await?;
     for ((app, adoptions), told) in all.into_iter().zip(&mut told.apps).filter(|(_, told)| told.refused.is_none()) {
         match api.submit(request, Command::AdoptOrphans { app, adoptions }).await {
-            Ok(_) => tracing::info!(app = told.id, n = told.orphans.len(), by = request.peer, "orphans are adopted"),
+            Ok(_) => tracing::info!(app = told.id, n = told.orphans.len(), by = request.peer, "orphans adopted"),
             Err(SubmitError::Rejected(why)) if !is_general(&why) => told.refused = Some(problem::problem(&why.into())),
             Err(error) => return Err(error.into()),
         }
@@ -56,7 +56,7 @@ pub(crate) async fn adopt(api: &Api, request: &Request) -> Result<Response, Erro
     ok(&told)
 }
 
-/// Whether it would speak against any other app as well.
+/// Returns whether the rejection would apply to every app.
 const fn is_general(why: &Rejected) -> bool {
     matches!(why, Rejected::NoToken | Rejected::Forbidden(_) | Rejected::NotYet)
 }
@@ -65,7 +65,7 @@ fn parse(name: &str) -> Result<InstanceId, Error> {
     name.parse().map_err(|_| Error::NotFound(Missing::Orphan, format!("There is no orphan '{}'", name.escape_debug())))
 }
 
-/// What adopting the orphans would do that the request names, or all; and the orders for it, app by app.
+/// Returns the predicted result of adopting the requested orphans (default: all), and the adoptions by app.
 async fn look(api: &Api, request: &Request) -> Result<(v3::Adoption, BTreeMap<AppId, Vec<Adoption>>), Error> {
     let named: BTreeSet<InstanceId> = request.query.all("id").map(parse).collect::<Result<_, _>>()?;
     let state = api.state().await?;
@@ -119,17 +119,17 @@ async fn remembered(api: &Api, node: &NodeId) -> Result<Vec<Remembered>, String>
         }
         Ok(all)
     };
-    let silence = || format!("its agent did not answer within {} s", ANSWERED_WITHIN.as_secs());
+    let silence = || format!("its agent did not respond within {} s", ANSWERED_WITHIN.as_secs());
     timeout(ANSWERED_WITHIN, all).await.unwrap_or_else(|_| Err(silence()))
 }
 
 fn why_left(node: &Node, orphan: &Orphan, silence: Option<&String>) -> String {
     match silence {
         _ if orphan.doomed => "it is being removed".to_owned(),
-        _ if !orphan.running => "it has ended".to_owned(),
-        _ if node.is_lost() => "its node is lost: it can be adopted when that is back".to_owned(),
+        _ if !orphan.running => "it has exited".to_owned(),
+        _ if node.is_lost() => "its node is lost; adopt it when the node reconnects".to_owned(),
         Some(reason) => reason.clone(),
-        None => "its node's agent does not remember what it is: deploy its app from its file, and remove it".to_owned(),
+        None => "the agent has no definition for it; deploy the app from its file, then remove the orphan".to_owned(),
     }
 }
 

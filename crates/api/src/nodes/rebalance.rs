@@ -1,4 +1,4 @@
-//! Instances that move to better nodes, because somebody asks for it.
+//! Manual rebalancing of instances across nodes.
 
 use crate::context::Api;
 use crate::transport::error::Error;
@@ -11,7 +11,7 @@ use control::{ControlPlane, SubmitError};
 use http::StatusCode;
 use wire::{from_wire, to_wire, v3};
 
-/// `GET /v3/rebalance`: played on a copy of the cluster, which may take a while.
+/// `GET /v3/rebalance`: a dry run, which can be slow.
 pub(crate) async fn foresee(api: &Api) -> Result<Response, Error> {
     let state = api.state().await?;
     match state.moving().count() as u32 {
@@ -32,7 +32,7 @@ pub(crate) async fn begin(api: &Api, request: &Request) -> Result<Response, Erro
     ok(&v3::Rebalance { moving, ..v3::Rebalance::default() })
 }
 
-/// `DELETE /v3/rebalance`: who has no successor yet stays.
+/// `DELETE /v3/rebalance`: instances without a replacement stay where they are.
 pub(crate) async fn end(api: &Api, request: &Request) -> Result<Response, Error> {
     tell(api, request, Vec::new()).await?;
     Ok(StatusCode::NO_CONTENT.into_response())

@@ -1,7 +1,7 @@
-//! `GET /v3/stream`: how all of it is, and then each change: what a page or a wallboard shows, over one connection.
+//! `GET /v3/stream`: a snapshot of the cluster followed by changes, over one connection, for the UI and dashboards.
 //!
-//! What is sent is how something is now, and not what happened to it: whoever was away for a while, or reads slowly, is told
-//! the newest alone. Each member tells it from its own state.
+//! The stream carries current state, not events, so a slow or reconnecting client receives only the latest state. Each
+//! server serves it from its local state.
 
 use crate::context::Api;
 use crate::transport::error::Error;
@@ -22,13 +22,13 @@ use std::time::Duration;
 use tokio::time::{Instant, Interval, interval, sleep, sleep_until, timeout};
 use wire::{to_wire, v3};
 
-/// What happens within is told at once.
+/// Changes within this window are sent together.
 const PACE: Duration = Duration::from_millis(100);
-/// What time alone changes is looked at so often: an app that waits is crash-looping at some moment.
+/// Refresh interval for time-dependent state, such as a waiting app that becomes crash-looping.
 const LOOK: Duration = Duration::from_secs(1);
-/// So long a member that is behind waits until it has what the others have.
+/// How long a lagging server waits to catch up.
 const BEHIND_MAX: Duration = Duration::from_secs(1);
-/// A stream of events that ended with this member's office is opened anew after so long.
+/// Delay before resubscribing after a leadership change ends the event stream.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
 /// Opens the stream.
@@ -36,12 +36,12 @@ pub(crate) async fn stream(api: &Api, request: &Request) -> Result<Response, Err
     if !request.accepts("text/event-stream") {
         return Err(Error::NotAcceptable);
     }
-    // What was acknowledged before is told as well. Where nobody leads, it is what this member has.
+    // Include all acknowledged writes. Without a leader, fall back to the local state.
     let _ = timeout(BEHIND_MAX, api.state()).await;
     let state = api.recent().await?;
     let (cluster, index) = (state.cluster(), state.index());
     drop(state);
-    // Whoever comes back from another cluster, or from a time that this one has not seen, knows nothing of it.
+    // A client that resumes from another cluster or from a future index needs a full snapshot.
     let last = request.headers.get("last-event-id").and_then(|it| it.to_str().ok());
     let after = last.and_then(|it| it.strip_prefix(&format!("{cluster}-"))?.parse().ok()).filter(|it| *it <= index);
     let from = after.unwrap_or(index);
@@ -50,7 +50,7 @@ pub(crate) async fn stream(api: &Api, request: &Request) -> Result<Response, Err
         cluster,
         items: api.control.events(Some(from)),
         last: from,
-        // Who comes back learns of what time alone has changed, too.
+        // A resuming client also needs the time-dependent changes.
         due: Due { all: after.is_none(), restless: true, ..Due::default() },
         at: Some(Instant::now()),
         book: Book::default(),
@@ -68,16 +68,16 @@ pub(crate) async fn stream(api: &Api, request: &Request) -> Result<Response, Err
     Ok(streamed("text/event-stream;charset=UTF-8", frames))
 }
 
-/// What may be otherwise than it was told.
+/// State that may have changed since it was last sent.
 #[derive(Default)]
 struct Due {
-    /// Everything, and what is not there any more is gone.
+    /// Send a full snapshot, which replaces the client's state.
     all: bool,
     apps: BTreeSet<AppId>,
     deployments: BTreeSet<DeploymentId>,
     nodes: BTreeSet<NodeId>,
     locks: bool,
-    /// What time alone may change.
+    /// Refresh time-dependent state.
     restless: bool,
 }
 
@@ -137,16 +137,16 @@ impl Due {
     }
 }
 
-/// Tells one reader.
+/// The stream of one subscriber.
 struct Teller {
     api: Api,
-    /// Whose entries the ids name.
+    /// The cluster that the event IDs refer to.
     cluster: ClusterId,
     items: BoxStream<'static, EventItem>,
-    /// All that happened up to this entry is told, or due.
+    /// All changes up to this log index are sent or pending.
     last: u64,
     due: Due,
-    /// When that is to be told.
+    /// When to send the pending changes.
     at: Option<Instant>,
     book: Book,
     look: Interval,
@@ -189,17 +189,17 @@ impl Teller {
         }
     }
 
-    /// Tells what is due, if anything differs.
+    /// Renders the pending changes, if there are any.
     async fn tell(&mut self) -> Option<Bytes> {
         let mut state = self.api.recent().await.ok()?;
         while state.index() < self.last {
-            // Events are told a moment before the state that has them is shown.
+            // Events are published shortly before the state that contains them.
             sleep(Duration::from_millis(5)).await;
             state = self.api.recent().await.ok()?;
         }
         let (due, mut book) = (std::mem::take(&mut self.due), std::mem::take(&mut self.book));
         let now = (self.api.control.now(), self.api.control.moment());
-        // Of thousands of apps it takes a while.
+        // Rendering thousands of apps is slow.
         let printed = tokio::task::spawn_blocking(move || (book.part(&state, &due, now), book));
         let (part, book) = printed.await.ok()?;
         self.book = book;
@@ -209,25 +209,26 @@ impl Teller {
     }
 }
 
-/// What a reader knows.
+/// The state that a subscriber has received.
 #[derive(Default)]
 struct Book {
-    /// By name: how each thing was told last, in a number. What is the same is not told again.
+    /// Hash of each item as last sent, by name. Unchanged items are not resent.
     told: BTreeMap<String, u64>,
-    /// Apps that time alone may change.
+    /// Apps whose status can change with time alone.
     restless: BTreeSet<AppId>,
 }
 
 impl Book {
-    /// What the reader does not know yet of what is due.
+    /// Returns the pending changes that the subscriber has not received.
     fn part(&mut self, state: &State, due: &Due, now: (Timestamp, Moment)) -> v3::StreamPart {
         let mut part = v3::StreamPart { whole: due.all, ..v3::StreamPart::default() };
         if due.all {
-            // What is not in it is gone for the reader.
+            // A snapshot replaces the subscriber's state.
             self.told.clear();
         }
         let restless = std::mem::take(&mut self.restless);
-        // Who comes back is told all apps: what time alone has changed meanwhile nobody has noted.
+        // Send all apps to a resuming client, because time-dependent changes were not tracked while it was
+        // disconnected.
         let all_apps = self.told.is_empty();
         let apps: Vec<&AppId> = if all_apps {
             let gone = due.apps.iter().filter(|it| state.app(it).is_none());
@@ -268,7 +269,7 @@ impl Book {
         part
     }
 
-    /// The same, unless the reader knows it so.
+    /// Returns the item unless the subscriber already has it.
     fn if_new<T: Serialize>(&mut self, name: &str, it: T) -> Option<T> {
         let mut hasher = DefaultHasher::new();
         serde_json::to_vec(&it).ok()?.hash(&mut hasher);

@@ -1,9 +1,8 @@
-//! What containers wrote, on whichever nodes they are or were, as one stream in the order of time.
+//! Merges container logs from all nodes into one stream, ordered by time.
 //!
-//! Each node's agent merges its own containers; here the nodes are merged. A line is told when no node can come with an
-//! earlier one any more, as far as the nodes say. Where lines are followed, none waits longer than [`HOLD`]: a node that
-//! says nothing holds nobody up; one whose stream breaks off is asked again, behind what was told of it, and nodes that
-//! come later are asked as well.
+//! Each agent merges its own containers. A line is emitted once every node has reported that it has no earlier one. In
+//! follow mode, no line waits longer than [`HOLD`], so an unresponsive node cannot block the stream. A broken stream
+//! resumes after the last emitted line, and newly connected nodes are added.
 
 use crate::scoped::Scoped;
 use cluster::NodeId;
@@ -18,22 +17,22 @@ use std::task::Poll;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// So long a line waits for earlier ones of other nodes.
+/// How long a line waits for earlier lines from other nodes.
 const HOLD: Duration = Duration::from_millis(500);
-/// So long it is waited for the last lines of all nodes.
+/// How long to wait for the tail from all nodes.
 const GATHER: Duration = Duration::from_secs(4);
-/// From one look for nodes that are to be asked to the next.
+/// Interval between checks for nodes to query.
 const LOOK_ROUND: Duration = Duration::from_secs(1);
-/// So many bytes of lines are told at once.
+/// Target size of one batch.
 const TOLD_BYTES: usize = 256 << 10;
-/// A node of which so many bytes of lines wait is not read on: what more it has waits there.
+/// Reading from a node pauses when this many bytes are buffered.
 const WAITING_BYTES: usize = 256 << 10;
-/// The last lines of all nodes have at most so many bytes together.
+/// Maximum total size of the tail across nodes.
 const LAST_BYTES_MAX: usize = 16 << 20;
-/// What a line costs beside its text.
+/// Memory overhead per line.
 const LINE_BYTES: usize = 128;
 
-/// A line, and whose it is.
+/// A log line and its source.
 #[derive(Clone, Debug)]
 pub(crate) struct Line {
     pub(crate) node: NodeId,
@@ -41,22 +40,22 @@ pub(crate) struct Line {
     pub(crate) said: LoggedLine,
 }
 
-/// What a reader is told next.
+/// The next batch for the client.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Told {
     pub(crate) lines: Vec<Line>,
-    /// Where lines are missing.
+    /// Gaps in the logs.
     pub(crate) skipped: Vec<LogSkipped>,
-    /// Nodes that did not answer, or not to the end, and why.
+    /// Nodes whose streams failed, with the reason.
     pub(crate) failed: Vec<(NodeId, String)>,
-    /// All that had been written is told: what follows is written meanwhile.
+    /// The backlog has been sent. Later lines are live.
     pub(crate) caught_up: bool,
 }
 
-/// Places in the logs of containers: a reader that comes back with them is told what is behind.
+/// The read position in each container's log, from which a client can resume.
 pub(crate) type Places = BTreeMap<LogSource, LogPlace>;
 
-/// The lines of all nodes, merged.
+/// The merged log stream.
 pub(crate) struct Merged {
     control: Scoped,
     query: LogQuery,
@@ -66,28 +65,28 @@ pub(crate) struct Merged {
     begun: Instant,
     looked: Instant,
     has_caught_up: bool,
-    /// The last lines of all nodes, of which only the last are wanted; until all nodes have told theirs.
+    /// Candidate lines for the tail, until all nodes have sent theirs.
     last: Option<Vec<Line>>,
-    /// Of those, what is left out because all together are too long.
+    /// Tail lines dropped because of the size limit.
     left_out: Option<LogSkipped>,
 }
 
-/// What one node has told.
+/// The log stream of one node.
 #[derive(Default)]
 struct Node {
-    /// What it goes on to say, as long as it does.
+    /// The agent's responses. `None` once the stream has ended.
     answers: Option<BoxStream<'static, LogAnswer>>,
-    /// Not told on yet.
+    /// Lines not yet emitted.
     lines: VecDeque<Line>,
-    /// Bytes of those.
+    /// Total size of `lines`.
     bytes: usize,
-    /// Where its logs were read to, once those lines are told.
+    /// The read positions after `lines` are emitted.
     places: Places,
-    /// All that it tells from now on is of this moment or later.
+    /// Later lines from this node have at least this timestamp.
     until_ns: u64,
     caught_up: bool,
     failed: Option<String>,
-    /// Since when its first line waits.
+    /// When the first buffered line started waiting.
     waits_since: Option<Instant>,
 }
 
@@ -104,7 +103,7 @@ impl Told {
 }
 
 impl Merged {
-    /// Asks all nodes that can be asked.
+    /// Queries all connected nodes.
     pub(crate) fn new(control: Scoped, query: LogQuery) -> Self {
         let now = Instant::now();
         let last = (query.tail.is_some() && query.after.is_empty()).then(Vec::new);
@@ -124,17 +123,17 @@ impl Merged {
         res
     }
 
-    /// Behind what was told so far.
+    /// Returns the positions after the lines emitted so far.
     pub(crate) const fn places(&self) -> &Places {
         &self.places
     }
 
-    /// What comes next; none at the end.
+    /// Returns the next batch, or `None` at the end.
     pub(crate) async fn next(&mut self) -> Option<Told> {
         loop {
             if self.query.follow && self.looked.elapsed() >= LOOK_ROUND {
                 if !self.control.leadership().leading {
-                    // The reader comes back, and is led to who leads.
+                    // The client reconnects and is routed to the new leader.
                     return None;
                 }
                 self.look();
@@ -155,7 +154,7 @@ impl Merged {
         }
     }
 
-    /// Asks those that are not being asked.
+    /// Opens a stream to each connected node that has none.
     fn look(&mut self) {
         self.looked = Instant::now();
         for id in self.control.answering() {
@@ -166,7 +165,7 @@ impl Merged {
             let is_first = self.begun.elapsed() < LOOK_ROUND;
             let tail = self.query.tail.filter(|_| is_first);
             let query = LogQuery { after: self.places.clone(), tail, ..self.query.clone() };
-            // What came and was not told on comes again.
+            // Buffered lines are dropped and read again.
             *node =
                 Node { answers: Some(self.control.logs(&id, query)), failed: node.failed.take(), ..Node::default() };
         }
@@ -191,7 +190,7 @@ impl Merged {
                 self.next.skipped.extend(skipped);
             }
             Some(LogAnswer::Failed { reason }) => {
-                // Once, however often it is tried.
+                // Report a failure once, not on every retry.
                 if node.failed.as_ref() != Some(&reason) {
                     self.next.failed.push((id.clone(), reason.clone()));
                     node.failed = Some(reason);
@@ -221,7 +220,7 @@ impl Merged {
         }
     }
 
-    /// What can be told now.
+    /// Takes the lines that are ready to emit.
     fn take(&mut self) -> Told {
         let mut told = std::mem::take(&mut self.next);
         let has_caught_up = self.nodes.values().all(|it| it.caught_up) || self.begun.elapsed() >= GATHER;
@@ -251,7 +250,7 @@ impl Merged {
         told
     }
 
-    /// The earliest line, if none that is earlier can come, or it has waited long enough.
+    /// Takes the earliest line if no earlier one can arrive or it has waited long enough.
     fn take_line(&mut self) -> Option<Line> {
         let first = |it: &Node| it.lines.front().map(|it| it.said.time_ns);
         let (earliest, id) = self.nodes.iter().filter_map(|(id, it)| Some((first(it)?, id))).min()?;
@@ -272,7 +271,7 @@ impl Merged {
     }
 }
 
-/// What a node says next, of which not too much waits already; none when it has ended.
+/// Waits for the next response from a node whose buffer is not full. `None` means that its stream has ended.
 async fn said(nodes: &mut BTreeMap<NodeId, Node>) -> (NodeId, Option<LogAnswer>) {
     poll_fn(|cx| {
         for (id, node) in nodes.iter_mut().filter(|it| it.1.bytes < WAITING_BYTES) {
@@ -285,7 +284,7 @@ async fn said(nodes: &mut BTreeMap<NodeId, Node>) -> (NodeId, Option<LogAnswer>)
     .await
 }
 
-/// Keeps the last lines, in the order of time; fewer than `n`, where they are too long together.
+/// Sorts the lines by time and keeps the last `n`, or fewer if they exceed the size limit.
 fn keep_last(lines: &mut Vec<Line>, n: usize, left_out: &mut Option<LogSkipped>) {
     lines.sort_by_key(|it| it.said.time_ns);
     lines.drain(..lines.len().saturating_sub(n));
@@ -297,6 +296,6 @@ fn keep_last(lines: &mut Vec<Line>, n: usize, left_out: &mut Option<LogSkipped>)
     let n_over = lines.len() - fits.count();
     let Some(source) = lines.drain(..n_over).next().map(|it| it.from.source.clone()) else { return };
     let before = left_out.take().and_then(|it| it.lines).unwrap_or(0);
-    let reason = format!("all lines that were asked for together have more than {} MiB", LAST_BYTES_MAX >> 20);
+    let reason = format!("the requested lines exceed {} MiB in total", LAST_BYTES_MAX >> 20);
     *left_out = Some(LogSkipped { source, lines: Some(before + n_over as u64), reason });
 }

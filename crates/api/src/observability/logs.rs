@@ -1,6 +1,6 @@
-//! `GET /v3/logs`: what containers wrote, also those that are gone, merged over instances and nodes.
+//! `GET /v3/logs`: container logs, merged across instances and nodes. Includes removed containers.
 //!
-//! As lines of text, as one JSON object per line, or as server-sent events; whole, the last lines, or also what comes.
+//! The format is plain text, NDJSON or server-sent events. Clients can read the whole log, its tail, or follow it.
 
 use crate::context::Api;
 use crate::observability::log_merge::{Line, Merged, Places, Told};
@@ -24,23 +24,23 @@ use std::io::Write as _;
 use std::time::Duration;
 use wire::{time, to_wire, v3};
 
-/// No more last lines are asked for at once.
+/// Maximum value of `tail`.
 const TAIL_MAX: u64 = 10_000;
-/// A longer place is not told: the header in which a reader brings it back has a limit.
+/// Longer cursors are not sent, because clients return them in a size-limited header.
 const PLACE_BYTES_MAX: usize = 8 << 10;
-/// So often a reader that follows hears something.
+/// Heartbeat interval while following.
 const HEARTBEAT: Duration = Duration::from_secs(5);
-/// Lines are asked for by at most so many apps, and so many instances.
+/// Maximum number of apps, and of instances, in one query.
 const NAMED_MAX: usize = 1_000;
 
-/// In which form lines are told.
+/// Output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Form {
-    /// A line as it is, or behind its time, or behind its instance.
+    /// Plain lines, optionally prefixed with the timestamp or instance.
     Text { times: bool, names: bool },
-    /// An object for each.
+    /// One JSON object per line.
     Json,
-    /// Some at once, as an event.
+    /// Server-sent events, each with a batch of lines.
     Events,
 }
 
@@ -57,15 +57,15 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
         None | Some("plain" | "") => false,
         Some("gz") => true,
         Some(other) => {
-            return Err(Error::Argument(format!("parameter 'download' must be plain or gz, it is '{other}'")));
+            return Err(Error::Argument(format!("parameter 'download' must be plain or gz, got '{other}'")));
         }
     };
     if gzip && query.follow {
         return Err(Error::Argument(
-            "parameter 'download=gz' is for what has been written: leave 'follow' out".to_owned(),
+            "parameter 'download=gz' cannot be combined with 'follow'".to_owned(),
         ));
     }
-    // Whoever follows is a reader like those of events, of whom there are only so many.
+    // Followers count toward the event subscriber limit.
     let seated = query.follow.then(|| api.readers.sit(request.address, request.connection.clone())).transpose()?;
     let name = download.map(|_| file_name(&query, form, gzip));
     let teller = Teller { lines: Merged::new(api.control.clone(), query), form, seated, api: api.clone() };
@@ -93,7 +93,7 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
         headers.insert(header::CONTENT_DISPOSITION, value);
     }
     if gzip {
-        // As it is: it shall lie on the client's disk so.
+        // The client should save the file compressed.
         headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("identity"));
     }
     Ok(response)
@@ -121,7 +121,7 @@ fn file_name(query: &LogQuery, form: Form, gzip: bool) -> String {
     format!("{name}.{}{}", if form == Form::Json { "ndjson" } else { "log" }, if gzip { ".gz" } else { "" })
 }
 
-/// What is asked for. All that is wrong is told at once.
+/// Parses the query and reports all errors together.
 async fn query(api: &Api, request: &Request) -> Result<LogQuery, Error> {
     let mut wrong = Vec::new();
     let given = &request.query;
@@ -141,14 +141,15 @@ async fn query(api: &Api, request: &Request) -> Result<LogQuery, Error> {
     for text in given.all("instance").take(NAMED_MAX) {
         match text.parse::<InstanceId>().or_else(|_| to_wire::parse_task_id(text).map(|it| it.1)) {
             Ok(id) => query.instances.push(id),
-            Err(_) => wrong.push(format!("parameter 'instance' must be a task's or an instance's id, it is '{text}'")),
+            Err(_) => wrong.push(format!("parameter 'instance' must be a task ID or an instance ID, got '{text}'")),
         }
     }
     let now_ns = api.control.now().0.saturating_mul(1_000_000);
     for (name, at) in [("since", &mut query.since_ns), ("until", &mut query.until_ns)] {
         match given.first(name).map(|it| moment_ns(it, now_ns)) {
             Some(None) => wrong.push(format!(
-                "parameter '{name}' must be a moment such as 2026-11-28T12:00:00Z or a time ago such as 10m, it is '{}'",
+                "parameter '{name}' must be a timestamp such as 2026-11-28T12:00:00Z or a duration such as 10m, got \
+                 '{}'",
                 given.first(name).unwrap_or_default()
             )),
             it => *at = it.flatten(),
@@ -165,7 +166,7 @@ async fn query(api: &Api, request: &Request) -> Result<LogQuery, Error> {
         Some("stdout") => Some(Stream::Stdout),
         Some("stderr") => Some(Stream::Stderr),
         Some(other) => {
-            wrong.push(format!("parameter 'stream' must be stdout or stderr, it is '{other}'"));
+            wrong.push(format!("parameter 'stream' must be stdout or stderr, got '{other}'"));
             None
         }
     };
@@ -188,7 +189,7 @@ async fn query(api: &Api, request: &Request) -> Result<LogQuery, Error> {
         match read_place(text) {
             Some(places) => query.after = places,
             None => {
-                wrong.push("Last-Event-ID, or parameter 'after', must be an id that this stream has sent".to_owned());
+                wrong.push("Last-Event-ID or parameter 'after' must be an event ID from this stream".to_owned());
             }
         }
     }
@@ -201,17 +202,17 @@ async fn query(api: &Api, request: &Request) -> Result<LogQuery, Error> {
         let deployment = deployment
             .ok_or_else(|| Error::NotFound(Missing::Deployment, format!("There is no deployment '{text}'")))?;
         query.apps.extend(deployment.changes.keys().cloned());
-        // What its apps wrote before is not of it.
+        // Exclude lines from before the deployment.
         query.since_ns = query.since_ns.or(Some(deployment.version.0.saturating_mul(1_000_000)));
     }
     if query.apps.is_empty() && query.group.is_none() && query.instances.is_empty() {
-        let what = "say whose lines: parameter 'app', 'group', 'deployment' or 'instance'";
+        let what = "specify at least one of the parameters 'app', 'group', 'deployment' and 'instance'";
         return Err(Error::Argument(what.to_owned()));
     }
     Ok(query)
 }
 
-/// A moment, or a time before `now_ns`.
+/// Parses a timestamp, or a duration before `now_ns`.
 pub(crate) fn moment_ns(text: &str, now_ns: u64) -> Option<u64> {
     let number = text.trim_end_matches(|it: char| it.is_ascii_alphabetic());
     let unit_s = match &text[number.len()..] {
@@ -234,7 +235,7 @@ fn print_place(places: &Places) -> Option<String> {
     (text.len() <= PLACE_BYTES_MAX).then_some(text)
 }
 
-/// Tells one reader.
+/// The log stream of one client.
 struct Teller {
     lines: Merged,
     form: Form,
@@ -243,7 +244,7 @@ struct Teller {
 }
 
 impl Teller {
-    /// The next bytes to send; none at the end.
+    /// Returns the next chunk, or `None` at the end.
     async fn next(&mut self) -> Option<Bytes> {
         loop {
             let gone = async {
@@ -256,7 +257,7 @@ impl Teller {
                 () = self.api.shutdown.cancelled() => return None,
                 () = gone => return None,
                 told = self.lines.next() => told?,
-                // To the network a sign of life, to the reader nothing.
+                // An SSE comment keeps the connection alive.
                 () = tokio::time::sleep(HEARTBEAT), if self.form == Form::Events => {
                     return Some(Bytes::from_static(b": \r\n\r\n"));
                 }
@@ -274,11 +275,11 @@ impl Teller {
             Form::Json => {
                 let mut out = Vec::new();
                 for it in &told.lines {
-                    serde_json::to_writer(&mut out, &line(it)).expect("our own types print");
+                    serde_json::to_writer(&mut out, &line(it)).expect("wire types serialize");
                     out.push(b'\n');
                 }
                 for notice in notices(told) {
-                    serde_json::to_writer(&mut out, &v3::LogNoticeLine { notice }).expect("our own types print");
+                    serde_json::to_writer(&mut out, &v3::LogNoticeLine { notice }).expect("wire types serialize");
                     out.push(b'\n');
                 }
                 out
@@ -286,7 +287,7 @@ impl Teller {
             Form::Events => {
                 let lines = told.lines.iter().map(line).collect();
                 let data = v3::LogLines { lines, notices: notices(told) };
-                let data = serde_json::to_string(&data).expect("our own types print");
+                let data = serde_json::to_string(&data).expect("wire types serialize");
                 let id = print_place(self.lines.places()).map(|it| format!("id: {it}\r\n")).unwrap_or_default();
                 format!("event: lines\r\n{id}data: {data}\r\n\r\n").into_bytes()
             }
@@ -340,7 +341,7 @@ fn notices(told: &Told) -> Vec<v3::LogNotice> {
         }
     });
     let failed = told.failed.iter().map(|(node, reason)| v3::LogNotice {
-        message: format!("lines of node {node} may be missing: {reason}"),
+        message: format!("lines from node {node} may be missing: {reason}"),
         instance: None,
         node: Some(node.to_string()),
         lines: None,

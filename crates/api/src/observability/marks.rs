@@ -1,7 +1,7 @@
-//! Deployments as marks in Grafana's charts: what was changed when a line goes up.
+//! Posts deployments to Grafana as annotations, so that charts show what changed.
 //!
-//! The leader posts an annotation for each deployment that has ended, over the time that it took, with the tags that the
-//! dashboards of `deploy/grafana` look for.
+//! The leader posts one annotation per finished deployment. It spans the deployment's duration and has the tags that
+//! the dashboards in `deploy/grafana` use.
 
 use crate::context::{Api, Grafana};
 use bytes::Bytes;
@@ -18,21 +18,21 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use wire::{to_wire, v3};
 
-/// Grafana takes a mark in this time, or does without it.
+/// Request timeout. Failed annotations are not retried.
 const TAKEN_WITHIN: Duration = Duration::from_secs(5);
-/// A stream of events that ended with this member's office is opened anew after so long.
+/// Delay before resubscribing after a leadership change ends the event stream.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
-/// A mark has so many apps as tags at most.
+/// Maximum number of app tags per annotation.
 const APPS_MAX: usize = 20;
 
 impl Api {
-    /// Marks deployments in Grafana, if there is one, until the API ends.
+    /// Posts annotations until the API shuts down, if Grafana is configured.
     pub async fn keep_marks(self) {
         let Some(grafana) = self.config.grafana.clone() else { return };
         let trust = grafana.ca.clone().map_or(Trust::System, Trust::File);
         let client = match Client::new(Proxies::from_env(), TAKEN_WITHIN, &trust, grafana.url.starts_with("https:")) {
             Ok(client) => client,
-            Err(why) => return tracing::error!(why, "deployments are not marked in Grafana"),
+            Err(why) => return tracing::error!(why, "Grafana annotations are disabled"),
         };
         let mut is_failing = false;
         loop {
@@ -47,21 +47,21 @@ impl Api {
                     Event::DeploymentEnded { deployment } => Some(deployment),
                     _ => None,
                 });
-                // Each member hears of it, and one says it.
+                // Every server sees the event, but only the leader posts.
                 for deployment in ended.filter(|_| self.control.leadership().leading) {
                     let Some(mark) = self.mark(deployment).await else { continue };
                     let sent = request(&grafana, &mark).map(|it| timeout(TAKEN_WITHIN, client.request(it)));
                     let failure = match sent {
-                        None => Some("its address is none".to_owned()),
+                        None => Some("invalid URL or token".to_owned()),
                         Some(sent) => match sent.await {
                             Ok(Ok(answer)) if answer.status().is_success() => None,
-                            Ok(Ok(answer)) => Some(format!("it answers {}", answer.status())),
+                            Ok(Ok(answer)) => Some(format!("it responded with {}", answer.status())),
                             Ok(Err(error)) => Some(with_causes(&error)),
-                            Err(_) => Some(format!("no answer within {} s", TAKEN_WITHIN.as_secs())),
+                            Err(_) => Some(format!("no response within {} s", TAKEN_WITHIN.as_secs())),
                         },
                     };
                     if let (Some(why), false) = (&failure, is_failing) {
-                        tracing::warn!(url = grafana.url, why, "Grafana takes no marks; said once until it does");
+                        tracing::warn!(url = grafana.url, why, "cannot post annotations to Grafana; not logged again until a post succeeds");
                     }
                     is_failing = failure.is_some();
                 }
@@ -79,7 +79,7 @@ impl Api {
     }
 }
 
-/// What was changed, how it ended, who wanted it, and of which commit.
+/// Returns the annotation text: changes, outcome, requester and commit.
 fn text(it: &v3::Deployment) -> String {
     let changes = it.changes.iter().take(APPS_MAX).map(|it| format!("{} {}", it.action, it.app));
     let from = &it.provenance;
@@ -89,7 +89,7 @@ fn text(it: &v3::Deployment) -> String {
     format!("{}: {}", changes.collect::<Vec<_>>().join(", "), facts.collect::<Vec<_>>().join(", "))
 }
 
-/// As Grafana's API has it: `POST /api/annotations`.
+/// Builds Grafana's `POST /api/annotations` request.
 fn request(grafana: &Grafana, mark: &Value) -> Option<http::Request<Full<Bytes>>> {
     let mut request = http::Request::new(Full::from(mark.to_string()));
     *request.method_mut() = Method::POST;

@@ -1,4 +1,4 @@
-//! `GET /v3/stats`: what instances use and used, as their nodes' agents measured it.
+//! `GET /v3/stats`: current and past resource usage of instances, measured by the agents.
 
 use super::logs::moment_ns;
 use crate::context::Api;
@@ -15,32 +15,32 @@ use std::collections::BTreeSet;
 use wire::v2::Number;
 use wire::{time, to_wire, v3};
 
-/// What is not said to be otherwise begins so long ago.
+/// Default time range.
 const SINCE_MS: u64 = 15 * 60_000;
 
-/// As many values are told where nobody says how many: a chart shows no more.
+/// Default number of data points, enough for a chart.
 const VALUES: u64 = 240;
 
-/// Of so many instances the values are told one by one; of all what they used together.
+/// Maximum number of instances reported individually. The total covers all of them.
 const INSTANCES_MAX: usize = 50;
 
-/// In a cluster of more nodes only those are asked that have instances of what is asked for now.
+/// In larger clusters, only nodes that currently run a matching instance are queried.
 const ASKED_MAX: usize = 64;
 
-/// Apps, instances or nodes are asked for by at most so many names.
+/// Maximum number of apps, instances or nodes in one query.
 const NAMED_MAX: usize = 100;
 
-/// An agent has read its counters so long after a measurement began.
+/// Time that an agent needs to read its counters after a sample starts.
 const READ_WITHIN_MS: u64 = 500;
 
-/// What is asked for.
+/// A parsed stats request.
 struct Asked {
     nodes: Vec<NodeId>,
     query: StatsQuery,
 }
 
 impl Asked {
-    /// Whether it is about all that runs: then only what it uses now is told.
+    /// Returns whether the query has no filter, in which case only current usage is reported.
     fn is_all(&self) -> bool {
         self.nodes.is_empty() && self.query.apps.is_empty() && self.query.instances.is_empty()
     }
@@ -64,7 +64,7 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
     ok(&print(gathered, &asked))
 }
 
-/// Reads the query. All that is wrong is told at once.
+/// Parses the query and reports all errors together.
 fn asked(request: &Request, now: Timestamp) -> Result<Asked, Error> {
     let mut wrong = Vec::new();
     let given = &request.query;
@@ -79,45 +79,46 @@ fn asked(request: &Request, now: Timestamp) -> Result<Asked, Error> {
     for text in given.all("instance").take(NAMED_MAX) {
         match text.parse::<InstanceId>().or_else(|_| to_wire::parse_task_id(text).map(|it| it.1)) {
             Ok(id) => asked.query.instances.push(id),
-            Err(_) => wrong.push(format!("parameter 'instance' must be a task's or an instance's id, it is '{text}'")),
+            Err(_) => wrong.push(format!("parameter 'instance' must be a task ID or an instance ID, got '{text}'")),
         }
     }
-    // The last one that all agents have made.
+    // The latest sample that all agents have taken.
     let last = now.0.saturating_sub(READ_WITHIN_MS) / MEASURED_EVERY_MS;
     let since = given.first("since").map(|text| (text, moment_ns(text, now.0.saturating_mul(1_000_000))));
     let step = given.first("step").map(|text| (text, step(text)));
     if let Some((text, None)) = since {
         wrong.push(format!(
-            "parameter 'since' must be a moment such as 2026-11-28T12:00:00Z or a time ago such as 10m, it is '{text}'"
+            "parameter 'since' must be a timestamp such as 2026-11-28T12:00:00Z or a duration such as 10m, got \
+             '{text}'"
         ));
     }
     if let Some((text, None)) = step {
-        wrong.push(format!("parameter 'step' must be a multiple of 5 s up to 1h, such as 15s or 1m, it is '{text}'"));
+        wrong.push(format!("parameter 'step' must be a multiple of 5 s up to 1h, such as 15s or 1m, got '{text}'"));
     }
     if asked.is_all() && wrong.is_empty() && (since.is_some() || step.is_some()) {
-        let what = "of everything only what is used now is told: name what 'since' or 'step' is for, by parameter 'app', \
-                    'instance' or 'node'";
+        let what = "parameters 'since' and 'step' require 'app', 'instance' or 'node'; without a filter, only current \
+                 usage is available";
         wrong.push(what.to_owned());
     }
     if !wrong.is_empty() {
         return Err(Error::Argument(wrong.join("; ")));
     }
     if asked.is_all() {
-        // One may have been missed.
+        // Allow for a missed sample.
         (asked.query.first, asked.query.step, asked.query.count) = (last.saturating_sub(2), 3, 1);
         return Ok(asked);
     }
     let since_ms = since.and_then(|it| it.1).map_or(now.0.saturating_sub(SINCE_MS), |ns| ns / 1_000_000);
     let first = (since_ms / MEASURED_EVERY_MS).clamp(last.saturating_sub(MEASUREMENTS_KEPT - 1), last);
     let step = step.and_then(|it| it.1).unwrap_or_else(|| (last - first + 1).div_ceil(VALUES));
-    // At the same places each time, so that who asks again is told the same.
+    // Align to the step, so that repeated queries return the same values.
     let first = first / step * step;
     (asked.query.first, asked.query.step) = (first, step as u32);
     asked.query.count = ((last - first) / step + 1) as u32;
     Ok(asked)
 }
 
-/// So many measurements: `15s` is three.
+/// Parses a step as a number of samples: `15s` is 3.
 fn step(text: &str) -> Option<u64> {
     let number = text.trim_end_matches(|it: char| it.is_ascii_alphabetic());
     let unit_ms = match &text[number.len()..] {
@@ -131,8 +132,8 @@ fn step(text: &str) -> Option<u64> {
     (ms.is_multiple_of(MEASURED_EVERY_MS) && (1..=MEASUREMENTS_KEPT).contains(&step)).then_some(step)
 }
 
-/// The nodes that are to be asked, and those that should be and cannot. What is gone may have run on any node, so in a
-/// cluster of ordinary size all are asked.
+/// Returns the nodes to query, split into connected and disconnected. Terminated instances may have run on any node, so
+/// all nodes are queried unless the cluster is large.
 fn whom_to_ask(asked: &Asked, state: &State, answering: &[NodeId]) -> (Vec<NodeId>, Vec<NodeId>) {
     let StatsQuery { apps, instances, .. } = &asked.query;
     let wanted: BTreeSet<NodeId> = if !asked.nodes.is_empty() {
@@ -160,12 +161,12 @@ fn print(gathered: Gathered, asked: &Asked) -> v3::Usage {
     });
     let total = total.collect();
     let mut used = gathered.used;
-    // Those that run, then those that ended last.
+    // Running instances first, then the most recently terminated.
     used.sort_by_key(|(_, it)| Reverse((it.ended_ms.is_none(), it.ended_ms, it.instance)));
     let n_told = if asked.is_all() { used.len() } else { used.len().min(INSTANCES_MAX) };
     let left_out = (used.len() - n_told) as u32;
     let notices = gathered.failed.into_iter().map(|(node, reason)| v3::UsageNotice {
-        message: format!("what instances on node {node} use is missing: {reason}"),
+        message: format!("usage data from node {node} is missing: {reason}"),
         node: node.to_string(),
     });
     v3::Usage {

@@ -1,4 +1,4 @@
-//! `/v2/eventSubscriptions`: who has events posted to itself.
+//! `/v2/eventSubscriptions`: HTTP event callbacks.
 
 use crate::context::Api;
 use crate::shared::callbacks::Refused;
@@ -26,7 +26,7 @@ pub(crate) fn add(api: &Api, request: &Request) -> Result<Response, Error> {
     tell(api, body)
 }
 
-/// `DELETE /v2/eventSubscriptions?callbackUrl=`; one that is not there is no error, as in Marathon.
+/// `DELETE /v2/eventSubscriptions?callbackUrl=`. As in Marathon, an unknown URL is not an error.
 pub(crate) fn remove(api: &Api, request: &Request) -> Result<Response, Error> {
     let url = url(request)?;
     api.callbacks.remove(url);
@@ -36,13 +36,13 @@ pub(crate) fn remove(api: &Api, request: &Request) -> Result<Response, Error> {
 
 fn url(request: &Request) -> Result<&str, Error> {
     let missing =
-        || Error::Argument("parameter 'callbackUrl' is missing: say which URL events are posted to".to_owned());
+        || Error::Argument("parameter 'callbackUrl' is missing: specify the URL to post events to".to_owned());
     request.query.first("callbackUrl").filter(|it| !it.is_empty()).ok_or_else(missing)
 }
 
-/// Answers with the event that tells others of it.
+/// Publishes the event and returns it as the response.
 fn tell(api: &Api, body: EventBody) -> Result<Response, Error> {
-    // Nobody may be reading.
+    // There may be no subscribers.
     api.notify(body.clone());
     ok(&Event { timestamp: time::print(api.control.now()), body })
 }

@@ -1,8 +1,8 @@
-//! The API's description for machines, OpenAPI 3, and for people, `/help`: both made from the table of routes and from
-//! what [`describe`] says of each endpoint. The schemas come of the types that are printed.
+//! Generates the OpenAPI 3 document and the `/help` page from the route table and [`describe`]. Schemas are derived
+//! from the response types.
 //!
-//! A new endpoint needs its few lines in [`describe`]; the compiler asks for them. A new type in an answer needs
-//! `JsonSchema` among its derives.
+//! A new endpoint needs an entry in [`describe`], which the compiler enforces. A new response type must derive
+//! `JsonSchema`.
 
 mod describe;
 mod operation;
@@ -23,27 +23,27 @@ use wire::user;
 use wire::v2::ErrorBody;
 use wire::v3::Problem;
 
-/// What a name in a path stands for, and an example.
+/// Returns the description and an example of a path parameter.
 fn path_parameter(name: &str) -> (&'static str, &'static str) {
     match name {
-        "id" => ("A path such as `pay/api`, without the leading slash; its slashes stand as they are.", "pay/api"),
-        "group" => ("The path of a group, without the leading slash; its slashes stand as they are.", "pay"),
-        "version" => ("A version: the time at which it was accepted.", "2026-11-21T08:00:00.000Z"),
-        "task" => ("A task's id.", "pay_api.00e1de40-e1de-8000-8000-000010000000"),
-        "deployment" => ("A deployment's id.", "00e1de40-e1de-8000-8000-000010000000"),
-        "instance" => ("An instance's id, or its task's.", "00e1de40-e1de-8000-8000-000010000000"),
-        "node" => ("A node's name.", "n1"),
-        "code" => ("The code of an error.", "E0142"),
-        "owner" => ("Whose token it is.", "ci"),
-        "member" => ("A member's number.", "2"),
-        "lock" => ("A lock's id.", "00e1de40-e1de-8000-8000-000010000000"),
-        "volume" => ("A volume's id.", "00e1de40-e1de-8000-8000-000010000000"),
-        "orphan" => ("The instance whose container it is.", "00e1de40-e1de-8000-8000-000010000000"),
+        "id" => ("A path such as `pay/api`, without the leading slash. Slashes are not escaped.", "pay/api"),
+        "group" => ("A group path, without the leading slash. Slashes are not escaped.", "pay"),
+        "version" => ("A version: the time at which the definition was accepted.", "2026-11-21T08:00:00.000Z"),
+        "task" => ("A task ID.", "pay_api.00e1de40-e1de-8000-8000-000010000000"),
+        "deployment" => ("A deployment ID.", "00e1de40-e1de-8000-8000-000010000000"),
+        "instance" => ("An instance ID or task ID.", "00e1de40-e1de-8000-8000-000010000000"),
+        "node" => ("A node name.", "n1"),
+        "code" => ("An error code.", "E0142"),
+        "owner" => ("The token's name.", "ci"),
+        "member" => ("A server ID.", "2"),
+        "lock" => ("A lock ID.", "00e1de40-e1de-8000-8000-000010000000"),
+        "volume" => ("A volume ID.", "00e1de40-e1de-8000-8000-000010000000"),
+        "orphan" => ("The orphan's instance ID.", "00e1de40-e1de-8000-8000-000010000000"),
         _ => ("A name.", "x"),
     }
 }
 
-/// Every endpoint in OpenAPI's words, as JSON.
+/// Returns the OpenAPI document as JSON.
 pub(crate) fn document() -> &'static [u8] {
     static DOCUMENT: LazyLock<Vec<u8>> = LazyLock::new(|| to_json().to_string().into_bytes());
     &DOCUMENT
@@ -67,24 +67,25 @@ fn to_json() -> Value {
     let problem = schemas.add(Schema::of::<Problem>());
     let says_no = |kind: &str, schema: &Value| {
         let content = Value::from(Map::from_iter([(kind.to_owned(), json!({ "schema": schema }))]));
-        json!({ "description": "What is wrong, where, and what to do.", "content": content })
+        json!({ "description": "An error, with its location and a suggested fix.", "content": content })
     };
     json!({
         "openapi": "3.0.3",
         "info": {
             "title": "Ekiden",
             "version": env!("CARGO_PKG_VERSION"),
-            "description": "Marathon's API below `/v2`, Ekiden's own below `/v3`. `HEAD` is answered wherever `GET` is.",
+            "description": "The Marathon-compatible API is under `/v2` and the native API under `/v3`. Every `GET` route \
+                     also supports `HEAD`.",
             "license": { "name": "Apache-2.0" },
         },
         "servers": [{ "url": "/" }],
         "paths": paths,
-        // Needed from the first token on.
+        // Authentication is required once a token exists.
         "security": [{}, { "token": [] }, { "password": [] }],
         "components": {
             "securitySchemes": {
                 "token": { "type": "http", "scheme": "bearer" },
-                "password": { "type": "http", "scheme": "basic", "description": "The token is the password." },
+                "password": { "type": "http", "scheme": "basic", "description": "Use the token as the password." },
             },
             "responses": { "Error": says_no("application/json", &error), "Problem": says_no(PROBLEM, &problem) },
             "schemas": schemas.into_definitions(),
@@ -92,7 +93,7 @@ fn to_json() -> Value {
     })
 }
 
-/// `appList`, from the endpoint's name.
+/// Converts an endpoint name to an operation ID, such as `appList`.
 fn operation_id(endpoint: Endpoint) -> String {
     let name = format!("{endpoint:?}");
     name[..1].to_lowercase() + &name[1..]
@@ -111,13 +112,13 @@ fn operation(route: &Route, id: &str, described: &Operation, schemas: &mut Schem
         })
     });
     let in_query = described.query.iter().map(|it| it.to_json());
-    // What changes something has somebody who did it.
+    // Writes record who made them.
     let in_header = (route.method != "GET").then(|| {
         json!({
             "name": "Ekiden-User",
             "in": "header",
             "required": false,
-            "description": "Who asks, for others to read. A claim: nobody checks it.",
+            "description": "The user name to record for this change. Not verified.",
             "example": "anna",
             "schema": { "type": "string", "maxLength": user::CHARS_MAX },
         })
@@ -160,25 +161,25 @@ fn operation(route: &Route, id: &str, described: &Operation, schemas: &mut Schem
     operation
 }
 
-/// A server-sent event as a client reads it. OpenAPI 3.0 has no word for what is in its data: an extension names it.
+/// Returns the schema of a server-sent event. OpenAPI 3.0 cannot describe the data, so an extension does.
 fn event_of(data: &Value) -> Value {
     json!({
         "type": "object",
         "required": ["data"],
         "properties": {
-            "event": { "type": "string", "description": "What it is." },
-            "id": { "type": "string", "description": "Where to go on, as `Last-Event-ID`." },
-            "data": { "type": "string", "description": "JSON, of the schema under `x-json`.", "x-json": data },
+            "event": { "type": "string", "description": "The event type." },
+            "id": { "type": "string", "description": "Send as `Last-Event-ID` to resume." },
+            "data": { "type": "string", "description": "JSON that matches the schema in `x-json`.", "x-json": data },
         },
     })
 }
 
-/// The names that stand in braces in a route's path.
+/// Returns the parameter names in a route's path.
 fn names_in(path: &str) -> impl Iterator<Item = &str> {
     path.split('{').skip(1).filter_map(|it| Some(it.split_once('}')?.0))
 }
 
-/// Under what a route is found: `apps`, `deployments`.
+/// Returns a route's OpenAPI tag, such as `apps` or `deployments`.
 fn tag(path: &str) -> &str {
     let mut parts = path.split('/').filter(|it| !it.is_empty());
     match (parts.next(), parts.next()) {
@@ -187,7 +188,7 @@ fn tag(path: &str) -> &str {
     }
 }
 
-/// The routes as a page for people.
+/// Returns the HTML page that lists the routes.
 pub(crate) fn help() -> &'static str {
     static HELP: LazyLock<String> = LazyLock::new(|| {
         let mut rows = String::new();
@@ -202,13 +203,13 @@ pub(crate) fn help() -> &'static str {
             let _ = writeln!(rows, "<tr><td>{method}</td><td><code>{path}</code></td><td>{what}</td></tr>");
         }
         format!(
-            "<!DOCTYPE html>\n<html lang=\"en\">\n<head><meta charset=\"utf-8\"><title>Ekiden</title>\n<style>\n\
-             body {{ font-family: sans-serif; margin: 2em; }}\ntable {{ border-collapse: collapse; }}\n\
-             td {{ padding: .2em 1em .2em 0; vertical-align: top; }}\n</style></head>\n<body>\n<h1>Ekiden {}</h1>\n\
-             <p>Marathon's API below <code>/v2</code>, Ekiden's own below <code>/v3</code>. \
-             The same for machines: <a href=\"/v3/openapi.json\">OpenAPI</a>; the JSON schemas of \
-             <a href=\"/v2/schemas/app\">apps</a> and <a href=\"/v2/schemas/group\">groups</a>.</p>\n\
-             <table>\n{rows}</table>\n</body>\n</html>\n",
+            "<!DOCTYPE html>\n<html lang=\"en\">\n<head><meta charset=\"utf-8\"><title>Ekiden</title>\n<style>\nbody \
+             {{ font-family: sans-serif; margin: 2em; }}\ntable {{ border-collapse: collapse; }}\ntd \
+             {{ padding: .2em 1em .2em 0; vertical-align: top; }}\n</style></head>\n<body>\n<h1>Ekiden \
+             {}</h1>\n<p>The Marathon-compatible API is under <code>/v2</code> and the native API under \
+             <code>/v3</code>. The same for machines: <a href=\"/v3/openapi.json\">OpenAPI</a>; the JSON schemas of \
+             <a href=\"/v2/schemas/app\">apps</a> and <a \
+             href=\"/v2/schemas/group\">groups</a>.</p>\n<table>\n{rows}</table>\n</body>\n</html>\n",
             env!("CARGO_PKG_VERSION")
         )
     });
@@ -238,7 +239,7 @@ mod tests {
             let described: Vec<_> = described.map(|it| it["name"].as_str().unwrap()).collect();
             assert_eq!(described, names_in(route.path).collect::<Vec<_>>());
             assert!(operation["responses"].as_object().unwrap().keys().any(|it| it.starts_with(['1', '2', '3'])));
-            // Marathon has one DELETE with a body.
+            // Marathon has one DELETE route with a body.
             let reads = matches!(route.method, "POST" | "PUT" | "PATCH") || route.path.ends_with("::instances");
             if !reads {
                 assert!(operation.get("requestBody").is_none(), "{} {}", route.method, route.path);
@@ -247,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn every_reference_leads_to_something() {
+    fn all_references_resolve() {
         fn check(value: &Value, document: &Value) {
             match value {
                 Value::Object(fields) => {
@@ -255,7 +256,7 @@ mod tests {
                         let pointer = reference.strip_prefix('#').expect(reference);
                         assert!(document.pointer(pointer).is_some(), "{reference}");
                     }
-                    assert!(!fields.contains_key("nullable"), "absent fields are left out: {value}");
+                    assert!(!fields.contains_key("nullable"), "absent fields must be omitted, not null: {value}");
                     fields.values().for_each(|it| check(it, document));
                 }
                 Value::Array(items) => items.iter().for_each(|it| check(it, document)),

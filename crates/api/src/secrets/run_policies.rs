@@ -1,4 +1,4 @@
-//! Run policies: set, listed, removed.
+//! Sets, lists and removes run policies.
 
 use crate::context::Api;
 use crate::transport::error::{Error, json};

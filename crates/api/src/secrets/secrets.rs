@@ -1,4 +1,4 @@
-//! Secrets: set, listed by name, removed. A value comes in here, is sealed, and is in no answer.
+//! Sets, lists and removes secrets. Values are encrypted on arrival and never returned.
 
 use crate::context::Api;
 use crate::transport::error::{Error, json};

@@ -1,4 +1,4 @@
-//! `/logging`: how much this member logs, looked at and changed while it runs.
+//! `/logging`: reads and changes this server's log levels at run time.
 
 use crate::context::Api;
 use crate::shared::logging::{Level, Logging};
@@ -43,7 +43,7 @@ pub(crate) fn set(api: &Api, request: &Request) -> Result<Response, Error> {
         Some(value) => {
             let seconds = value.as_f64().filter(|it| it.fract() == 0.0 && (1.0..=f64::from(u32::MAX)).contains(it));
             if seconds.is_none() {
-                problems.invalid("/durationSeconds", "must be a whole number of seconds, from 1 on");
+                problems.invalid("/durationSeconds", "must be a positive whole number of seconds");
             }
             seconds.map(|it| it as u32)
         }
@@ -54,12 +54,12 @@ pub(crate) fn set(api: &Api, request: &Request) -> Result<Response, Error> {
         problems.invalid("/logger", why);
         return Err(problems.into());
     }
-    tracing::info!(logger, level = level.name(), seconds, by = request.peer, "a log level was changed");
+    tracing::info!(logger, level = level.name(), seconds, by = request.peer, "log level changed");
     ok(&v2::LoggerChange { level: level.name().to_owned(), logger, duration_seconds: seconds })
 }
 
 fn logging(api: &Api) -> Result<&Arc<dyn Logging>, Error> {
     let missing =
-        || Error::NotFound(Missing::Other, "the log levels of this program cannot be changed while it runs".to_owned());
+        || Error::NotFound(Missing::Other, "log levels cannot be changed at run time in this process".to_owned());
     api.config.logging.as_ref().ok_or_else(missing)
 }

@@ -1,4 +1,5 @@
-//! `GET /v3/members`: how the members are, each as it says itself. It needs no leader: it is asked when there is none.
+//! `GET /v3/members`: each server's self-reported status. Works without a leader, so that it can be used during an
+//! outage.
 
 use crate::context::Api;
 use crate::shared::backups::Backups;
@@ -19,7 +20,7 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
         let others = api.control.others();
         members.extend(join_all(others.iter().map(|it| other(api, it, &request.headers))).await);
     }
-    // Who is to be removed is mostly one who does not answer.
+    // Look up the IDs of unreachable servers too: they are usually the ones to remove.
     if let Ok(state) = api.control.view(Freshness::Local).await {
         let number = |address: &str| state.members().iter().find(|(_, it)| it.http == address).map(|(id, _)| *id);
         for member in &mut members {
@@ -31,10 +32,10 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
     ok(&v3::MemberList { members })
 }
 
-/// `DELETE /v3/members/{member}`: one that goes for good.
+/// `DELETE /v3/members/{member}`: removes a server permanently.
 pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Error> {
     let name = &request.params.name;
-    let unknown = || Error::NotFound(Missing::Other, format!("There is no member '{}'", name.escape_debug()));
+    let unknown = || Error::NotFound(Missing::Other, format!("There is no server '{}'", name.escape_debug()));
     let member = name.parse().map_err(|_| unknown())?;
     api.submit(request, Command::RemoveMember { member }).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
@@ -75,9 +76,9 @@ async fn own(api: &Api) -> v3::Member {
 async fn other(api: &Api, address: &str, asker: &HeaderMap) -> v3::Member {
     let asked = api.proxy.ask(address, "/v3/members?own=true", asker).await;
     let read = asked.and_then(|text| serde_json::from_slice::<v3::MemberList>(&text).map_err(|it| it.to_string()));
-    let told = read.and_then(|mut it| it.members.pop().ok_or_else(|| "it says nothing of itself".to_owned()));
+    let told = read.and_then(|mut it| it.members.pop().ok_or_else(|| "the server returned no status".to_owned()));
     match told {
-        // By the address that the others know it by.
+        // Use the address by which the other servers know it.
         Ok(member) => v3::Member { address: address.to_owned(), ..member },
         Err(reason) => v3::Member {
             address: address.to_owned(),
@@ -89,7 +90,7 @@ async fn other(api: &Api, address: &str, asker: &HeaderMap) -> v3::Member {
     }
 }
 
-/// Says of each how far it is behind.
+/// Sets each server's replication lag.
 fn compare(members: &mut [v3::Member]) {
     let states = || members.iter().filter_map(|it| it.state.as_ref());
     let most = states().map(|it| it.applied).max().unwrap_or_default();

@@ -1,15 +1,15 @@
-//! Lines on this member's disk, in a few files of which the oldest goes when the newest is full.
+//! An append-only log of lines on local disk, with size-based rotation.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
-/// A file is no longer; then the next one begins.
+/// Size at which a file is rotated.
 const FILE_BYTES_MAX: u64 = 32 << 20;
-/// So many are kept.
+/// Number of files kept.
 const FILES: u32 = 8;
 
-/// Files with lines, `NAME.0.ndjson` the newest of them.
+/// A set of rotated files. `NAME.0.ndjson` is the newest.
 #[derive(Clone, Debug)]
 pub(crate) struct Journal {
     dir: PathBuf,
@@ -29,7 +29,7 @@ impl Journal {
         self.dir.join(format!("{}.{number}.ndjson", self.name))
     }
 
-    /// Has `take` look at every line, from the oldest file to the newest: no more than one is in memory.
+    /// Calls `take` for every line, oldest first. Holds one line in memory at a time.
     pub(crate) fn read(&self, mut take: impl FnMut(&[u8])) {
         for number in (0..FILES).rev() {
             let Ok(file) = File::open(self.file(number)) else { continue };
@@ -41,7 +41,7 @@ impl Journal {
         }
     }
 
-    /// Writes down some more, a line each.
+    /// Appends newline-terminated lines.
     pub(crate) fn append(&self, lines: &str) -> io::Result<()> {
         fs::create_dir_all(&self.dir)?;
         let newest = self.file(0);
@@ -51,7 +51,7 @@ impl Journal {
             }
         }
         let mut file = File::options().create(true).read(true).append(true).open(newest)?;
-        // A line that was cut by the end of the machine is one that cannot be read, and no more.
+        // Terminate a line truncated by a crash, so that it does not corrupt the next one.
         if !ends_well(&mut file)? {
             file.write_all(b"\n")?;
         }

@@ -1,7 +1,7 @@
-//! Clients that wait for what others hold, each behind a request that is not answered yet.
+//! Queue of open requests that wait for a lock or deployment.
 //!
-//! Who hangs up has left the line: its place goes with its request. The order is decided by [`cluster::state::line`]; here is
-//! who waits, for how long, and how much that may take of the server. `service` lets them go, one after the other.
+//! A client that disconnects leaves the queue. [`cluster::state::line`] decides the order; this module tracks the waiters,
+//! their deadlines and their memory use. `service` releases them one at a time.
 
 use crate::transport::error::Error;
 use crate::transport::request::Query;
@@ -15,23 +15,23 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use wire::time::parse_duration;
 
-/// So many wait at once; for others the answer is as if they would not.
+/// Maximum number of waiters. Further requests are treated as if they had not asked to wait.
 const WAITING_MAX: usize = 100;
-/// Bodies of those who wait have so many bytes together: a part of what all bodies may have.
+/// Waiting requests may use one part in this many of the request body budget.
 const BODIES_SHARE: usize = 8;
-/// Nobody waits longer behind one request.
+/// Maximum wait per request.
 const LASTS_MAX: Duration = Duration::from_hours(1);
 
-/// Names the place of who was not served in time: who comes again with it has lost nothing.
+/// Response header with the queue ticket of a request that timed out. A retry with this ticket keeps its position.
 const PLACE: &str = "ekiden-place";
-/// Says how many were before it, with it.
+/// Response header with the request's position in the queue.
 const POSITION: &str = "ekiden-position";
 
-/// All who wait. A clone is a handle to the same ones.
+/// The queue of waiting requests. Clones share state.
 #[derive(Clone, Debug)]
 pub(crate) struct Waiting {
     inside: Arc<Mutex<Inside>>,
-    /// Tells everybody that somebody came, left, or was refused.
+    /// Notifies waiters when a request joins, leaves or is rejected.
     moved: watch::Sender<()>,
     bytes_max: usize,
 }
@@ -42,17 +42,17 @@ struct Inside {
     bytes: usize,
 }
 
-/// How a client wants to wait.
+/// A client's wait options.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Patience {
     pub(crate) until: Instant,
-    /// Also for somebody's lock, and not for deployments alone.
+    /// Wait for user locks as well as deployments.
     for_locks: bool,
-    /// The place that it had before.
+    /// The ticket from an earlier attempt.
     place: Option<Place>,
 }
 
-/// A place in the line, as long as this lives.
+/// A position in the queue, released on drop.
 pub(crate) struct Seat {
     waiting: Waiting,
     place: Place,
@@ -60,16 +60,17 @@ pub(crate) struct Seat {
 }
 
 impl Patience {
-    /// What a request's query says; `None`: it waits for nobody.
+    /// Parses the query. Returns `None` if the client does not want to wait.
     ///
     /// # Errors
-    /// What it says is no duration, or no place.
+    ///
+    /// Fails if the duration or the ticket is invalid.
     pub(crate) fn read(query: &Query) -> Result<Option<Self>, Error> {
         let wrong = |name: &str, why: String| Error::Argument(format!("parameter '{name}': {why}"));
         let for_locks = query.flag("waitForManual", false)?;
         let Some(text) = query.first("waitForLock") else {
             return if for_locks {
-                Err(wrong("waitForManual", "say for how long by 'waitForLock'".to_owned()))
+                Err(wrong("waitForManual", "requires a duration in 'waitForLock'".to_owned()))
             } else {
                 Ok(None)
             };
@@ -80,24 +81,24 @@ impl Patience {
         Ok(Some(Self { until: Instant::now() + lasts, for_locks, place }))
     }
 
-    /// For how long it still waits.
+    /// Returns the remaining wait time.
     pub(crate) fn left(&self) -> Duration {
         self.until.saturating_duration_since(Instant::now())
     }
 
-    /// The same request for another member, which goes on where this one stopped.
+    /// Returns the URI for forwarding the request to another server, with the remaining time and the ticket.
     pub(crate) fn onward(&self, uri: &Uri) -> Uri {
         let place = self.place.map(|it| format!("&place={it}")).unwrap_or_default();
-        // The first of each name counts.
+        // The first occurrence of a parameter wins.
         let query = format!("waitForLock={}ms{place}&{}", self.left().as_millis(), uri.query().unwrap_or_default());
         format!("{}?{query}", uri.path()).parse().unwrap_or_else(|_| uri.clone())
     }
 
-    /// What this client waits for, of what is in its way; `None` where it does not wait for that.
+    /// Returns the holders to wait for, or `None` if the client does not wait for this kind of rejection.
     pub(crate) fn holders(&self, rejected: &Rejected) -> Option<Vec<Holder>> {
         match rejected {
             Rejected::Locked { deployments } => Some(deployments.iter().copied().map(Holder::Deployment).collect()),
-            // A pin waits for somebody's word, which may never come.
+            // Never wait for a pin: it lasts until a user removes it.
             Rejected::Guarded(it) if self.for_locks && it.lock.pinned.is_none() => Some(vec![Holder::Lock(it.lock.id)]),
             _ => None,
         }
@@ -105,18 +106,19 @@ impl Patience {
 }
 
 impl Waiting {
-    /// Beside a budget of so many bytes for all bodies.
+    /// Creates a queue, given the byte budget for all request bodies.
     pub(crate) fn new(bodies_bytes_max: usize) -> Self {
         Self { inside: Arc::default(), moved: watch::Sender::new(()), bytes_max: bodies_bytes_max / BODIES_SHARE }
     }
 
-    /// Takes a place with a body of so many bytes, the one that it had before if it says so; `None` where there is no room.
+    /// Enqueues a request with a body of `bytes`, at its previous position if it has a ticket. Returns `None` if the
+    /// queue is full.
     pub(crate) fn sit(&self, patience: &mut Patience, now: Moment, bytes: usize) -> Option<Seat> {
         let mut inside = self.inside();
         if inside.line.len() >= WAITING_MAX || inside.bytes + bytes > self.bytes_max {
             return None;
         }
-        // Nobody has come later than now, whatever it says.
+        // Ignore tickets from the future.
         let mut place = patience.place.filter(|it| it.since <= now).unwrap_or(Place { since: now, n: 0 });
         while inside.line.has(place) {
             place.n = place.n.wrapping_add(1);
@@ -133,23 +135,23 @@ impl Waiting {
 }
 
 impl Seat {
-    /// Tells when somebody came, left, or was refused.
+    /// Subscribes to changes in the queue.
     pub(crate) fn moved(&self) -> watch::Receiver<()> {
         self.waiting.moved.subscribe()
     }
 
-    /// Says what is in its way.
+    /// Records what blocks this request.
     pub(crate) fn waits_for(&self, holders: Vec<Holder>) {
         self.waiting.inside().line.wait(self.place, holders);
         self.waiting.moved.send_replace(());
     }
 
-    /// Whether it may go now.
+    /// Returns whether the request may proceed.
     pub(crate) fn is_turn(&self, state: &State) -> bool {
         self.waiting.inside().line.is_turn(self.place, state)
     }
 
-    /// The refusal, with what it needs to come again.
+    /// Converts the error to a response with the headers needed for a retry.
     pub(crate) fn sign(&self, error: Error) -> Response {
         let position = self.waiting.inside().line.position(self.place);
         let mut response = error.into_response();

@@ -1,25 +1,25 @@
-//! What may be asked of a member's log while it runs: the seam between `GET` and `POST /logging` and the program that
-//! set the log up.
+//! The interface between the `/logging` endpoints and the process's log configuration.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::time::Duration;
 
-/// The levels of a running program's log.
+/// Run-time control of log levels.
 pub trait Logging: Debug + Send + Sync {
-    /// The level of each logger that has one of its own; `ROOT` stands for all others.
+    /// Returns the explicitly set level of each logger. `ROOT` is the default for all others.
     fn levels(&self) -> BTreeMap<String, String>;
 
-    /// Sets a logger's level, for good or for so long.
+    /// Sets a logger's level, permanently or for the given duration.
     ///
     /// # Errors
-    /// Why it cannot be set, for people; nothing was changed.
+    ///
+    /// Returns a message for the user. Nothing is changed.
     fn set(&self, logger: &str, level: Level, lasts: Option<Duration>) -> Result<(), String>;
 }
 
-/// How much a logger tells.
+/// A log level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the words say it")]
+#[expect(missing_docs, reason = "the variants are self-explanatory")]
 pub enum Level {
     Off,
     Error,
@@ -30,10 +30,10 @@ pub enum Level {
 }
 
 impl Level {
-    /// All of them, from the quietest on.
+    /// All levels, least verbose first.
     pub const ALL: [Self; 6] = [Self::Off, Self::Error, Self::Warn, Self::Info, Self::Debug, Self::Trace];
 
-    /// Its name, in small letters.
+    /// Returns the lowercase name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Off => "off",
@@ -45,7 +45,7 @@ impl Level {
         }
     }
 
-    /// The level of this name, in any case.
+    /// Parses a level name, ignoring case.
     pub fn parse(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|it| it.name().eq_ignore_ascii_case(text))
     }

@@ -1,4 +1,4 @@
-//! What monitoring reads: histograms of the API, gauges of the cluster.
+//! Prometheus metrics for the API and the cluster state.
 
 use crate::shared::backups::{Backups, Schedule};
 use cluster::scheduling::status;
@@ -14,10 +14,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use wire::v2;
 
-/// Bounds of the latency histogram, seconds: from an answer out of memory to a change through a slow disk.
+/// Latency buckets in seconds, from an in-memory read to a write on a slow disk.
 const LATENCY_BOUNDS: &[f64] = &[0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
 
-/// The API's own metrics, and the registry whose metrics `/metrics` prints.
+/// The API's metrics, and the registry that `/metrics` exports.
 #[derive(Clone, Debug)]
 pub struct HttpMetrics {
     registry: Registry,
@@ -28,19 +28,20 @@ pub struct HttpMetrics {
 }
 
 impl HttpMetrics {
-    /// Registers the API's metrics with a registry.
+    /// Registers the API's metrics.
     ///
     /// # Errors
-    /// They are registered already.
+    ///
+    /// Fails if they are already registered.
     pub fn register(registry: &Registry) -> Result<Self, prometheus::Error> {
         let latency =
-            HistogramOpts::new("ekiden_http_request_duration_seconds", "Time to answer a request of the API.")
+            HistogramOpts::new("ekiden_http_request_duration_seconds", "API request latency.")
                 .buckets(LATENCY_BOUNDS.to_vec());
         let metrics = Self {
             registry: registry.clone(),
             latency: HistogramVec::new(latency, &["route", "method", "status"])?,
-            in_flight: IntGauge::new("ekiden_http_requests_in_flight", "Requests of the API that are being answered.")?,
-            event_readers: IntGauge::new("ekiden_http_event_readers", "Clients that read the stream of events.")?,
+            in_flight: IntGauge::new("ekiden_http_requests_in_flight", "API requests in progress.")?,
+            event_readers: IntGauge::new("ekiden_http_event_readers", "Event stream subscribers.")?,
             connections: IntGauge::new("ekiden_http_connections", "Open connections to the API.")?,
         };
         registry.register(Box::new(metrics.latency.clone()))?;
@@ -50,13 +51,13 @@ impl HttpMetrics {
         Ok(metrics)
     }
 
-    /// The backups of this member, which are measured from now on.
+    /// Creates the backup scheduler and registers its metrics.
     pub(crate) fn of_backups(&self, schedule: Schedule, cluster: &str) -> Option<Backups> {
         let made = Backups::new(schedule, cluster, &self.registry);
-        made.inspect_err(|error| tracing::error!(%error, "no backups are written")).ok()
+        made.inspect_err(|error| tracing::error!(%error, "scheduled backups are disabled")).ok()
     }
 
-    /// All metrics of the registry.
+    /// Collects all metrics from the registry.
     pub(crate) fn gather(&self) -> Vec<MetricFamily> {
         self.registry.gather()
     }
@@ -66,7 +67,7 @@ impl HttpMetrics {
         Counted::new(&self.in_flight)
     }
 
-    /// Counts a reader of events until the returned value is dropped.
+    /// Counts an event subscriber until the returned value is dropped.
     pub(crate) fn begin_reading(&self) -> Counted {
         Counted::new(&self.event_readers)
     }
@@ -76,10 +77,10 @@ impl HttpMetrics {
         Counted::new(&self.connections)
     }
 
-    /// Notes how long an answer took.
+    /// Records a request's latency.
     pub(crate) fn observe(&self, route: &str, method: &Method, status: StatusCode, took: Duration) {
         let class = ["1xx", "2xx", "3xx", "4xx", "5xx"].get(usize::from(status.as_u16() / 100).wrapping_sub(1));
-        // Other methods are made up by clients and must not fill the memory.
+        // Clients can invent methods, so limit the label's cardinality.
         let method = match method.as_str() {
             known @ ("GET" | "HEAD" | "POST" | "PUT" | "PATCH" | "DELETE") => known,
             _ => "other",
@@ -88,7 +89,7 @@ impl HttpMetrics {
     }
 }
 
-/// One that is counted in a gauge as long as it lives.
+/// Increments a gauge and decrements it on drop.
 #[derive(Debug)]
 pub(crate) struct Counted(IntGauge);
 
@@ -105,7 +106,7 @@ impl Drop for Counted {
     }
 }
 
-/// Gauges of a state as of `now`, computed when they are asked for.
+/// Computes the cluster state gauges as of `now`.
 pub(crate) fn of_state(state: &State, held: Option<&Held>, now: Moment) -> Vec<MetricFamily> {
     let families = [
         apps(state, now),
@@ -132,8 +133,8 @@ fn totals(state: &State) -> prometheus::Result<Totals> {
     let wanted: u64 = state.apps().filter(|it| !it.removing).map(|it| u64::from(it.current.spec.instances)).sum();
     let gauges = [
         ("ekiden_apps", "Apps.", apps as i64),
-        ("ekiden_instances_wanted", "Instances that the apps ask for, together.", wanted as i64),
-        ("ekiden_deployments_active", "Deployments under way.", active as i64),
+        ("ekiden_instances_wanted", "Total desired instances of all apps.", wanted as i64),
+        ("ekiden_deployments_active", "Deployments in progress.", active as i64),
     ];
     let gauges = gauges.into_iter().map(|(name, help, value)| {
         let gauge = IntGauge::new(name, help)?;
@@ -143,13 +144,13 @@ fn totals(state: &State) -> prometheus::Result<Totals> {
     gauges.collect::<prometheus::Result<_>>().map(Totals)
 }
 
-/// How each app is. Its name is the only label without a bound, so there are few series of each.
+/// Per-app metrics. The app name is the only unbounded label, so each app has few series.
 fn apps(state: &State, now: Moment) -> prometheus::Result<Vec<MetricFamily>> {
-    let help = "Instances of an app that are wanted, run, serve, or are missing: no node has them yet.";
+    let help = "Instances of an app by state: wanted (desired), running, serving, or missing (not yet placed).";
     let instances = IntGaugeVec::new(Opts::new("ekiden_app_instances", help), &["app", "state"])?;
-    let help = "1 for the status that an app has; the others are absent.";
+    let help = "1 for the app's current status. Other statuses are absent.";
     let statuses = IntGaugeVec::new(Opts::new("ekiden_app_status", help), &["app", "status"])?;
-    let help = "Instances that failed and had to be replaced since the app's definition was changed last.";
+    let help = "Instances that failed and were replaced since the app's definition last changed.";
     let restarts = IntCounterVec::new(Opts::new("ekiden_app_restarts_total", help), &["app"])?;
     for app in state.apps() {
         let (name, wanted, tally) = (app.id.as_str(), app.n_wanted(), state.tally(app));
@@ -189,13 +190,13 @@ fn instances(state: &State) -> prometheus::Result<IntGaugeVec> {
     Ok(gauge)
 }
 
-/// How long releases take until customers have them, over what is remembered: the page Flow, for who plots it.
+/// Release lead time and deployment outcomes over the retained history.
 fn flow(state: &State) -> prometheus::Result<Vec<GaugeVec>> {
     let gauge = |name: &str, help: &str, labels: &[&str]| GaugeVec::new(Opts::new(name, help), labels);
-    let help = "From a commit until its release had arrived in an environment, over the releases that are remembered.";
+    let help = "Time from a commit until its release reached an environment, over the retained releases.";
     let took = gauge("ekiden_release_seconds", help, &["to", "quantile"])?;
     let deployments =
-        gauge("ekiden_flow_deployments", "Deployments that are remembered, by how they ended.", &["result"])?;
+        gauge("ekiden_flow_deployments", "Retained deployments by result.", &["result"])?;
     let flow = cluster::flow::flow(state, Timestamp(0), None);
     let mut all: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
     for it in &flow.arrived {
@@ -215,14 +216,14 @@ fn flow(state: &State) -> prometheus::Result<Vec<GaugeVec>> {
 
 fn nodes(state: &State, held: Option<&Held>) -> prometheus::Result<Vec<GaugeVec>> {
     let gauge = |name: &str, help: &str, labels: &[&str]| GaugeVec::new(Opts::new(name, help), labels);
-    let status = gauge("ekiden_node_status", "1 for the status that the node has.", &["node", "status"])?;
-    let help = "1 while this is wrong with a node.";
+    let status = gauge("ekiden_node_status", "1 for the node's current status.", &["node", "status"])?;
+    let help = "1 while the node has this condition.";
     let condition = gauge("ekiden_node_condition", help, &["node", "condition"])?;
-    let cpu = gauge("ekiden_node_cpu_cores", "Cores of a node.", &["node", "kind"])?;
+    let cpu = gauge("ekiden_node_cpu_cores", "CPU cores of a node.", &["node", "kind"])?;
     let memory = gauge("ekiden_node_memory_bytes", "Memory of a node.", &["node", "kind"])?;
-    let disk = gauge("ekiden_node_disk_bytes", "Disk of a node.", &["node", "kind"])?;
+    let disk = gauge("ekiden_node_disk_bytes", "Disk space of a node.", &["node", "kind"])?;
     let ports = gauge("ekiden_node_ports", "Host ports of a node.", &["node", "kind"])?;
-    let help = "Instances that could not be started on a node lately; half of them is forgotten every ten minutes.";
+    let help = "Recent instance start failures on a node. Decays with a half-life of ten minutes.";
     let failures = gauge("ekiden_node_start_failures", help, &["node", "cause"])?;
     for node in state.nodes() {
         let name = node.id().as_str();
@@ -260,7 +261,7 @@ fn nodes(state: &State, held: Option<&Held>) -> prometheus::Result<Vec<GaugeVec>
     Ok(vec![status, condition, cpu, memory, disk, ports, failures])
 }
 
-/// Prints metrics in Prometheus' text form; what cannot be printed is left out and logged.
+/// Renders the Prometheus text format. Logs and omits metrics that cannot be encoded.
 pub(crate) fn print(families: &[MetricFamily]) -> String {
     let mut text = String::new();
     for family in families {
@@ -268,14 +269,14 @@ pub(crate) fn print(families: &[MetricFamily]) -> String {
             continue;
         }
         if let Err(error) = TextEncoder::new().encode_utf8(std::slice::from_ref(family), &mut text) {
-            tracing::warn!(%error, name = family.name(), "a metric could not be printed");
+            tracing::warn!(%error, name = family.name(), "cannot encode metric");
         }
     }
     text
 }
 
-/// Metrics as Marathon prints them: counters, gauges and histograms, by dotted name. Those of each app are for Prometheus
-/// alone: who reads these keeps every name.
+/// Renders Marathon's format: counters, gauges and histograms by dotted name. Omits per-app metrics, because consumers
+/// of this format retain every name.
 pub(crate) fn to_json(families: &[MetricFamily]) -> v2::Metrics {
     let mut metrics = v2::Metrics { version: "5.0.0".to_owned(), ..v2::Metrics::default() };
     let is_of_apps =
@@ -304,7 +305,7 @@ pub(crate) fn to_json(families: &[MetricFamily]) -> v2::Metrics {
     metrics
 }
 
-/// A metric's name, and behind it what its labels say, each as one part between dots: `ekiden.instances.running.healthy`.
+/// Joins a metric's name and label values with dots: `ekiden.instances.running.healthy`.
 fn dotted<'a>(name: &str, values: impl Iterator<Item = &'a str>) -> String {
     let mut dotted = name.replace('_', ".");
     for value in values {
@@ -314,7 +315,7 @@ fn dotted<'a>(name: &str, values: impl Iterator<Item = &'a str>) -> String {
     dotted
 }
 
-/// A label's value without what would be read as another part, or not be taken by those who keep metrics.
+/// Removes separators and other characters that metric stores reject from a label value.
 fn part(value: &str) -> String {
     let value = value.replace('*', "all");
     let plain = |it: char| it.is_ascii_alphanumeric() || it == '_';
@@ -329,7 +330,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     #[test]
-    fn dotted_names_have_no_braces_and_tell_labels_apart() {
+    fn dotted_names_are_sanitized_and_unique() {
         for (values, expect) in [
             (&[][..], "ekiden.node.ports"),
             (&["used", "n1.example.com"][..], "ekiden.node.ports.used.n1-example-com"),
@@ -340,6 +341,6 @@ mod tests {
         }
         let routes: BTreeSet<&str> = ROUTES.iter().map(|it| it.path).collect();
         let parts: BTreeSet<String> = routes.iter().map(|it| part(it)).collect();
-        assert_eq!(parts.len(), routes.len(), "two routes have one name: {parts:?}");
+        assert_eq!(parts.len(), routes.len(), "two routes have the same name: {parts:?}");
     }
 }

@@ -58,7 +58,7 @@ pub(crate) async fn restore(api: &Api, request: &Request) -> Result<Response, Er
     })
 }
 
-/// The app of a volume. A volume outside the caller's scope is not found.
+/// Returns the app that owns a volume. A volume outside the caller's scope is not found.
 fn owner(state: &State, volume: InstanceId) -> Result<AppId, Rejected> {
     state.reservation(volume).map(|it| it.app.clone()).ok_or(Rejected::NoVolume { volume })
 }
