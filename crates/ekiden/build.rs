@@ -1,6 +1,6 @@
-//! Puts what `make ui` built, `ui/dist`, into the program, compressed.
+//! Embeds the output of `make ui` (`ui/dist`) in the binary, compressed.
 //!
-//! It calls no other program: where nothing was built there, the program says so in the UI's place.
+//! Runs no external tools. If the UI was not built, the binary serves a notice in its place.
 
 use flate2::{Compression, GzBuilder};
 use std::fmt::Write as _;
@@ -10,7 +10,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 fn main() -> io::Result<()> {
-    // Of the sources that are being built, and not of those that this was built of.
+    // Read at run time, because this script may have been compiled from a different checkout.
     let sources = PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").ok_or(io::ErrorKind::NotFound)?);
     let built = sources.join("../../ui/dist");
     println!("cargo::rerun-if-changed={}", built.display());
@@ -34,13 +34,13 @@ fn main() -> io::Result<()> {
     fs::write(out.join("ui.rs"), table)
 }
 
-/// The page; nothing where it was not built.
+/// Returns `index.html`, if it was built.
 fn page(built: &Path) -> io::Result<Vec<PathBuf>> {
     let page = built.join("index.html");
     Ok(if page.try_exists()? { vec![page] } else { Vec::new() })
 }
 
-/// The files of a folder; none where it is not there.
+/// Lists a directory. A missing directory counts as empty.
 fn files_of(folder: &Path) -> io::Result<Vec<PathBuf>> {
     match fs::read_dir(folder) {
         Ok(entries) => entries.map(|it| Ok(it?.path())).collect(),
@@ -49,14 +49,14 @@ fn files_of(folder: &Path) -> io::Result<Vec<PathBuf>> {
     }
 }
 
-/// The same content gives the same bytes: no time stands in them.
+/// Compresses without a timestamp, so that builds are reproducible.
 fn pack(content: &[u8]) -> io::Result<Vec<u8>> {
     let mut encoder = GzBuilder::new().mtime(0).write(Vec::new(), Compression::best());
     encoder.write_all(content)?;
     encoder.finish()
 }
 
-/// Tells contents apart; it keeps no secret.
+/// Returns a non-cryptographic content hash.
 fn hash(content: &[u8]) -> String {
     let mut hasher = DefaultHasher::new();
     hasher.write(content);

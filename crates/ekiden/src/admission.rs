@@ -1,5 +1,4 @@
-//! How a cluster is founded, and how members and agents come to it: `ekiden server init`, `invite`, `join`, and
-//! `ekiden agent join`.
+//! Cluster bootstrap and joining: `ekiden server init`, `join-token`, `join` and `ekiden agent join`.
 
 use crate::ca::{self, CaArgs};
 use crate::config::{AgentDir, ServerDir};
@@ -15,32 +14,32 @@ use std::path::Path;
 use std::time::{Duration, SystemTime};
 use tokio::time::timeout;
 
-/// A member answers in this time, or not at all.
+/// Timeout for a join request.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(15);
 
-/// What `ekiden server` does besides running.
+/// The subcommands of `ekiden server`.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum ServerVerb {
-    /// Found a cluster: make its authority, and the certificate of its first member
+    /// Bootstrap a cluster: create its CA and the first server's certificate
     Init(InitArgs),
-    /// Invite another member or an agent, and print what is to be typed there
+    /// Create a join token for a server or agent and print the join command
     Invite(InviteArgs),
-    /// Become a member of a cluster, with an invitation
+    /// Join a cluster as a server, using a join token
     Join(ServerJoinArgs),
-    /// Print the certificate of the cluster's authority, by which clients know the API, and its fingerprint; or replace it
+    /// Print the cluster's CA certificate and fingerprint, or rotate the CA
     Ca(CaArgs),
-    /// Make another key for the cluster's secrets
+    /// Create a new encryption key for secrets
     Rekey(RekeyArgs),
-    /// Go on with this member alone, when most of the others are gone for good
+    /// Recover from quorum loss with this server as the only voter
     Recover(RecoverArgs),
-    /// Begin the cluster again from a snapshot, with this member alone, when all are gone for good
+    /// Restore a cluster from a snapshot after losing all servers
     Restore(RestoreArgs),
 }
 
-/// What `ekiden agent` does besides running.
+/// The subcommands of `ekiden agent`.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum AgentVerb {
-    /// Become an agent of a cluster, with an invitation
+    /// Join a cluster as an agent, using a join token
     Join(AgentJoinArgs),
 }
 
@@ -60,10 +59,10 @@ pub(crate) struct InitArgs {
 pub(crate) struct InviteArgs {
     #[command(flatten)]
     dir: ServerDir,
-    /// Where the new machine reaches this one [default: the member's own word]
+    /// The address at which the new host reaches this server [default: the server's advertised address]
     #[arg(long, value_name = "HOST:PORT", global = true)]
     address: Option<String>,
-    /// For how long the invitation is good
+    /// Token lifetime
     #[arg(long = "for", default_value = "1h", value_parser = ctl::parse_duration, value_name = "TIME", global = true)]
     good_for: Duration,
     #[command(subcommand)]
@@ -72,15 +71,15 @@ pub(crate) struct InviteArgs {
 
 #[derive(Clone, Copy, Debug, clap::Subcommand)]
 enum Who {
-    /// A member of the control plane
+    /// Create a join token for a server
     Member {
-        /// Which one, where it founds the cluster with others: its `id` in the list of members [default: the next]
+        /// The new server's `id` in the configured list of initial servers [default: the next ID]
         #[arg(long, value_name = "N")]
         id: Option<u64>,
     },
-    /// A machine's agent
+    /// Create a join token for an agent
     Agent {
-        /// The node that its data directory has been already: the file `id` in it says so
+        /// Rejoin an existing node; its ID is in the `id` file in its data directory
         #[arg(long, value_parser = number, value_name = "HEX")]
         node_id: Option<u64>,
     },
@@ -94,9 +93,9 @@ pub(crate) struct RekeyArgs {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ServerJoinArgs {
-    /// A member's link, as host:port
+    /// A server's RPC address, as host:port
     address: String,
-    /// What `ekiden server invite` has printed
+    /// The token from `ekiden server join-token`
     #[arg(long, env = "EKIDEN_TOKEN", hide_env_values = true, value_name = "TOKEN")]
     token: String,
     #[command(flatten)]
@@ -107,16 +106,16 @@ pub(crate) struct ServerJoinArgs {
 pub(crate) struct RecoverArgs {
     #[command(flatten)]
     dir: ServerDir,
-    /// Do it, instead of only saying what may be lost
+    /// Perform the recovery instead of only showing what may be lost
     #[arg(long)]
     yes: bool,
 }
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct AgentJoinArgs {
-    /// A member's link, as host:port
+    /// A server's RPC address, as host:port
     address: String,
-    /// What `ekiden server invite` has printed
+    /// The token from `ekiden server join-token`
     #[arg(long, env = "EKIDEN_TOKEN", hide_env_values = true, value_name = "TOKEN")]
     token: String,
     #[command(flatten)]
@@ -124,10 +123,10 @@ pub(crate) struct AgentJoinArgs {
 }
 
 fn number(typed: &str) -> Result<u64, String> {
-    u64::from_str_radix(typed, 16).map_err(|_| format!("`{typed}` is no node's identity, such as 0123456789abcdef"))
+    u64::from_str_radix(typed, 16).map_err(|_| format!("`{typed}` is not a node ID; expected a hex value such as 0123456789abcdef"))
 }
 
-/// Does what `ekiden server VERB` says.
+/// Runs a subcommand of `ekiden server`.
 pub(crate) async fn server(verb: ServerVerb) -> anyhow::Result<()> {
     match verb {
         ServerVerb::Init(args) => init(&args),
@@ -154,7 +153,7 @@ pub(crate) async fn server(verb: ServerVerb) -> anyhow::Result<()> {
     }
 }
 
-/// Does what `ekiden agent VERB` says.
+/// Runs a subcommand of `ekiden agent`.
 pub(crate) async fn agent(verb: AgentVerb) -> anyhow::Result<()> {
     let AgentVerb::Join(AgentJoinArgs { address, token, dir }) = verb;
     let data_dir = dir.path()?;
@@ -196,38 +195,38 @@ fn init(args: &InitArgs) -> anyhow::Result<()> {
     let (file, data_dir) = (args.dir.settings()?, args.dir.path()?);
     let id = args.id.or(file.id).unwrap_or(1);
     let cluster = args.cluster.clone().or(file.cluster).unwrap_or_else(|| "ekiden".to_owned());
-    ensure!(id > 0, "0 is no id of a member");
-    ensure!((1..=63).contains(&cluster.len()), "the cluster's name must have 1 to 63 characters");
+    ensure!(id > 0, "the server ID must be at least 1");
+    ensure!((1..=63).contains(&cluster.len()), "the cluster name must be 1 to 63 characters long");
     nobody_yet(&data_dir)?;
     ensure!(
         Authority::load(&data_dir)?.is_none(),
-        "there is an authority in {} already, and no certificate: move both away if this shall be a new cluster",
+        "{} already contains a CA but no certificate; move it away to create a new cluster",
         data_dir.join(identity::FOLDER).display()
     );
     let subject = Subject { cluster, role: Role::Member(id), since: 0 };
     found(&data_dir, &subject)?;
     joined(&subject, &args.dir.start_command());
-    say("Then invite others: `ekiden server invite member`, `ekiden server invite agent`\n");
+    say("Then add servers and agents: `ekiden server join-token member`, `ekiden server join-token agent`\n");
     Ok(())
 }
 
-/// Has a stopped member go on alone, or says what that would cost.
+/// Makes a stopped server the only voter. Without `--yes`, only reports what would be lost.
 fn recover(RecoverArgs { dir, yes }: &RecoverArgs) -> anyhow::Result<()> {
     let data_dir = &dir.path()?;
     let dir = data_dir.display();
     let Some(Subject { cluster, role: Role::Member(id), .. }) = known(data_dir) else {
-        bail!("{dir} is no data directory of a member");
+        bail!("{dir} is not a server's data directory");
     };
-    let remains = Remains::read(data_dir, &cluster, id).with_context(|| format!("cannot go on with {dir}"))?;
+    let remains = Remains::read(data_dir, &cluster, id).with_context(|| format!("cannot recover from {dir}"))?;
     let (last, state) = (remains.last(), remains.state());
-    ensure!(last.index > 0, "there is no log in {dir}");
+    ensure!(last.index > 0, "{dir} contains no Raft log");
     let others: Vec<String> = remains.others().iter().map(u64::to_string).collect();
-    ensure!(!others.is_empty(), "member {id} is the only one of its cluster: start it");
+    ensure!(!others.is_empty(), "server {id} is already the only server in its cluster; start it normally");
     say(&format!(
-        "Member {id} of cluster `{cluster}` has the log up to term {}, entry {}, written at {}, with {} instances.\n\
-         What was acknowledged later is lost. If another member's directory is left, type this there too, and take the one \
-         with the highest term, and of these the one with the highest entry.\n\
-         Members {} do not belong to the cluster any more then: they must not run now, and are refused when they come back.\n",
+        "Server {id} of cluster `{cluster}` has the log up to term {}, entry {}, written at {}, with {} \
+         instances.\nWrites acknowledged after that will be lost. If another server's data directory survives, run \
+         this command there too and recover the one with the highest term, then the highest entry.\nServers {} will \
+         be removed from the cluster. They must be stopped now, and will be rejected if they come back.\n",
         last.term,
         last.index,
         wire::time::print(remains.time()),
@@ -236,33 +235,35 @@ fn recover(RecoverArgs { dir, yes }: &RecoverArgs) -> anyhow::Result<()> {
     ));
     if !yes {
         let dir = crate::leftovers::shell_word(&data_dir.to_string_lossy());
-        say(&format!("Nothing is changed yet. To do it: `ekiden server recover --data-dir {dir} --yes`\n"));
+        say(&format!("Nothing has been changed. To recover, run `ekiden server recover --data-dir {dir} --yes`\n"));
         return Ok(());
     }
     remains.go_on_alone().with_context(|| format!("cannot write to {dir}"))?;
-    say(&format!("Member {id} is the only one now. Start it, and then invite others: `ekiden server invite member`\n"));
+    say(&format!("Server {id} is now the only server. Start it, then add others with `ekiden server join-token member`\n"));
     Ok(())
 }
 
-/// Has the secrets that are set from now on sealed by a key that nobody has had yet.
+/// Adds a new key for encrypting future secret values.
 fn rekey(data_dir: &Path) -> anyhow::Result<()> {
     let keys = Keyring::load(data_dir)?;
     let mut keys = keys.with_context(|| {
         let dir = data_dir.display();
-        format!("there are no keys in {dir}: type this on the machine of a member, with its data directory")
+        format!("no secret keys found in {dir}; run this command on a server, with its data directory")
     })?;
     keys.add(SystemTime::now())?;
     keys.store(data_dir)?;
-    say("The members tell each other the new key, and seal with it from an hour on. Set each secret anew then.\n");
+    say("The servers will share the new key and start encrypting with it in one hour. After that, set each \
+             secret again.\n");
     Ok(())
 }
 
-/// Nobody's certificate is replaced by that of another cluster.
+/// Fails if the directory already has credentials, so that they are never overwritten.
 fn nobody_yet(data_dir: &Path) -> anyhow::Result<()> {
     let Some(papers) = Papers::load(data_dir)? else { return Ok(()) };
     let Subject { cluster, role, .. } = papers.subject();
     bail!(
-        "{} is {role} of cluster `{cluster}` already: start it; or empty the directory, if that was removed",
+        "{} already belongs to {role} of cluster `{cluster}`; start it, or empty the directory if it was removed \
+         from the cluster",
         data_dir.display()
     )
 }
@@ -278,25 +279,26 @@ fn invite(args: &InviteArgs) -> anyhow::Result<()> {
     let known = args.address.clone().or_else(|| identity::address_of(data_dir));
     if known.is_none() {
         say(
-            "This member has not run yet. Start it before you type this on the new machine, with this one's address:\n",
+            "This server has not been started yet. Start it, then run this on the new host with this server's \
+             address:\n",
         );
     } else {
-        say("Type this on the new machine; it is good once:\n");
+        say("Run this on the new host. The token can be used once:\n");
     }
     if let Who::Agent { node_id: Some(_) } = args.who {
         say(
-            "Start its agent again then. What it or anybody else has as this node's certificate is refused from then on.\n",
+            "Then restart its agent. All earlier certificates of this node will be rejected.\n",
         );
     }
     let address = known.unwrap_or_else(|| "HOST:4800".to_owned());
-    writeln!(std::io::stdout(), "ekiden {role} join {address} --token {token}").context("cannot print")
+    writeln!(std::io::stdout(), "ekiden {role} join {address} --token {token}").context("cannot write to stdout")
 }
 
-/// Comes to a member with an invitation.
+/// Exchanges a join token for credentials at the server at `address`.
 async fn join(address: &str, token: &str, joiner: Joiner) -> anyhow::Result<(Papers, Grant)> {
     let request = Request::new()?;
     let (application, fingerprint) =
-        Application::invited(token, joiner, &request).context("the token is no invitation: copy all of it")?;
+        Application::invited(token, joiner, &request).context("invalid join token; check that you copied all of it")?;
     let guest = Guest::new(fingerprint)?;
     let asked = async {
         let stream = guest.connect(address).await.map_err(|error| match guest.why(&error) {
@@ -307,18 +309,18 @@ async fn join(address: &str, token: &str, joiner: Joiner) -> anyhow::Result<(Pap
         link.send(&Greeting::<(), _>::Certify(application)).await?;
         anyhow::Ok(link.receive::<Answer>().await?)
     };
-    let answer = timeout(ANSWERED_WITHIN, asked).await.context("it does not answer").flatten();
-    let answer = answer.with_context(|| format!("cannot speak with the member at {address}"))?;
-    let grant = answer.map_err(|reason| anyhow::anyhow!("{address} gives no certificate: {reason}"))?;
+    let answer = timeout(ANSWERED_WITHIN, asked).await.context("timed out").flatten();
+    let answer = answer.with_context(|| format!("cannot reach the server at {address}"))?;
+    let grant = answer.map_err(|reason| anyhow::anyhow!("{address} did not issue a certificate: {reason}"))?;
     let papers = request.granted(&grant.certificate, &grant.authorities)?;
     Ok((papers, grant))
 }
 
 fn joined(subject: &Subject, next: &str) {
-    say(&format!("This is {} of cluster `{}` now. Start it: `{next}`\n", subject.role, subject.cluster));
+    say(&format!("This host is now {} of cluster `{}`. Start it with `{next}`\n", subject.role, subject.cluster));
 }
 
-/// Whose data directory it is, if it can be read.
+/// Returns the subject of the directory's certificate, if it is readable.
 pub(crate) fn known(data_dir: &Path) -> Option<Subject> {
     Some(Papers::load(data_dir).ok()??.subject().clone())
 }
@@ -332,5 +334,5 @@ pub(crate) fn member(data_dir: &Path, cluster: &str, id: u64) -> Result<Option<I
     if *identity.subject() == meant {
         return Ok(Some(identity));
     }
-    Err(format!("{dir} is {role} of cluster `{own}`, and the configuration says {} of `{cluster}`", meant.role))
+    Err(format!("{dir} belongs to {role} of cluster `{own}`, but the configuration specifies {} of `{cluster}`", meant.role))
 }

@@ -1,4 +1,4 @@
-//! `ekiden agent`: a machine's agent, and its metrics.
+//! `ekiden agent`: runs the node agent and serves its metrics.
 
 use crate::config::{AgentArgs, AgentConfig, LogConfig, Violations};
 use crate::server::{listen, registry};
@@ -13,7 +13,7 @@ use prometheus::{Registry, TextEncoder};
 use std::net::SocketAddr;
 use tokio_util::sync::CancellationToken;
 
-/// Checks what was typed.
+/// Validates the arguments and loads the agent's identity.
 pub(crate) fn prepare(args: AgentArgs) -> Result<((AgentConfig, Option<Identity>), LogConfig), Violations> {
     let (config, log) = args.check()?;
     let identity = Identity::load(&config.agent.data_dir).map_err(|it| Violations::one("data_dir", it.to_string()))?;
@@ -37,7 +37,7 @@ pub(crate) async fn run(
             None => return Ok(()),
         },
     };
-    agent::run(config.agent, identity, registry, shutdown).await.context("this agent cannot run")
+    agent::run(config.agent, identity, registry, shutdown).await.context("cannot run the agent")
 }
 
 async fn serve_metrics(address: SocketAddr, registry: &Registry, shutdown: CancellationToken) -> anyhow::Result<()> {
@@ -47,11 +47,11 @@ async fn serve_metrics(address: SocketAddr, registry: &Registry, shutdown: Cance
     let print =
         move || async move { TextEncoder::new().encode_to_string(&registry.gather()).map_err(|it| it.to_string()) };
     let router = Router::new().route("/metrics", get(print)).route("/ping", get(|| async { "pong" }));
-    tracing::info!(%address, "metrics are served");
+    tracing::info!(%address, "serving metrics");
     tokio::spawn(async move {
         if let Err(err) = api::server::serve(listener, router, Limits::within(files::limit()), metrics, shutdown).await
         {
-            tracing::error!(%err, "metrics cannot be served any more");
+            tracing::error!(%err, "metrics server failed");
         }
     });
     Ok(())

@@ -1,4 +1,4 @@
-//! The cluster's authority, as operators see it: `ekiden server ca` and `ekiden server ca rotate`.
+//! `ekiden server ca` and `ekiden server ca rotate`.
 
 use crate::config::ServerDir;
 use crate::process::say;
@@ -9,13 +9,12 @@ use std::path::Path;
 use std::time::{Duration, SystemTime};
 use tokio::time::{Instant, sleep};
 
-/// Everybody who is connected has another certificate after this time.
+/// The time that all connected peers need to get a new certificate.
 const OVERLAP_MIN: Duration = Duration::from_secs(30);
 
-/// A member that runs comes to it in this time.
+/// A running server picks up a rotation request within this time.
 const DRAWN_WITHIN: Duration = Duration::from_secs(15);
 
-/// How often it is looked whether it has.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
 #[derive(Debug, clap::Args)]
@@ -28,18 +27,18 @@ pub(crate) struct CaArgs {
 
 #[derive(Debug, clap::Subcommand)]
 enum CaVerb {
-    /// Have another authority take the place of the one that there is, which is believed for a while longer
+    /// Replace the CA; the old CA stays trusted for a grace period
     Rotate(RotateArgs),
 }
 
 #[derive(Debug, clap::Args)]
 struct RotateArgs {
-    /// For how long the one that there is goes on being believed, 30s at least; 10m where its key was stolen
+    /// How long the old CA stays trusted, at least 30s; use 10m if its key was stolen
     #[arg(long = "within", default_value = "30d", value_parser = ctl::parse_duration, value_name = "TIME")]
     overlap: Duration,
 }
 
-/// Does what was typed.
+/// Runs the command.
 pub(crate) async fn run(args: CaArgs) -> anyhow::Result<()> {
     let data_dir = args.dir.path()?;
     match args.verb {
@@ -48,52 +47,53 @@ pub(crate) async fn run(args: CaArgs) -> anyhow::Result<()> {
     }
 }
 
-/// What to say where the directory is not a member's.
+/// Returns the error message for a directory without a CA.
 pub(crate) fn none_in(data_dir: &Path) -> String {
     let dir = data_dir.display();
-    format!("there is no authority in {dir}: type this on the machine of a member, with its data directory")
+    format!("no CA found in {dir}; run this command on a server, with its data directory")
 }
 
-/// Prints what clients need, and how far a rotation is.
+/// Prints the CA certificates and the progress of any rotation.
 fn show(data_dir: &Path) -> anyhow::Result<()> {
     let authority = Authority::load(data_dir)?.with_context(|| none_in(data_dir))?;
     let all = authority.fingerprints();
     if let (Some(alone_from), [earlier @ .., _]) = (authority.alone_from(), &all[..]) {
         say(&format!(
-            "It takes the place of {}, which is believed until {}. By then:\n\
-             - clients that know the API by that fingerprint need the new one, and files with its certificate the ones below;\n\
-             - machines that are away come back, or are invited again.\n",
+            "This CA replaces {}, which is trusted until {}. Before then:\n- give clients the new fingerprint, or \
+             the certificates below if they use a CA file;\n- bring offline hosts back online, or they will need a \
+             new join token.\n",
             earlier.join(" and "),
             identity::shown(alone_from)
         ));
-        let lacking: Vec<String> = rotation::lacking(data_dir)?.iter().map(|it| format!("member {it}")).collect();
+        let lacking: Vec<String> = rotation::lacking(data_dir)?.iter().map(|it| format!("server {it}")).collect();
         if !lacking.is_empty() {
             say(&format!(
-                "It is believed for longer while this is so: {} has not got the new one. Start it, or remove it.\n",
+                "The old CA stays trusted until all servers have the new one. Still waiting for {}; start or remove \
+                 each.\n",
                 lacking.join(", ")
             ));
         }
     }
-    say(&format!("Its fingerprint: {}\n", authority.fingerprint()));
-    write!(std::io::stdout(), "{}", authority.certificates()).context("cannot print")
+    say(&format!("Fingerprint: {}\n", authority.fingerprint()));
+    write!(std::io::stdout(), "{}", authority.certificates()).context("cannot write to stdout")
 }
 
 async fn rotate(data_dir: &Path, overlap: Duration) -> anyhow::Result<()> {
-    ensure!(overlap >= OVERLAP_MIN, "in less than {} s not all have a new certificate", OVERLAP_MIN.as_secs());
+    ensure!(overlap >= OVERLAP_MIN, "the grace period must be at least {} s, so that all hosts can get a new certificate", OVERLAP_MIN.as_secs());
     let mut authority = Authority::load(data_dir)?.with_context(|| none_in(data_dir))?;
-    // What the member would refuse is refused here.
+    // Fail early on anything that the server would reject.
     authority.rotate("", SystemTime::now(), overlap)?;
     rotation::want(data_dir, overlap)?;
     let asked = Instant::now();
     while rotation::is_wanted(data_dir)? {
         if asked.elapsed() > DRAWN_WITHIN {
-            say("The member of this machine does not run. It makes the new authority when it is started.\n");
+            say("The server on this host is not running. It will create the new CA when it starts.\n");
             return Ok(());
         }
         sleep(LOOK_EVERY).await;
     }
     say(
-        "There is a new authority. Members and agents change over by themselves; `ekiden server ca` shows how far it is.\n",
+        "Created a new CA. Servers and agents switch to it automatically; run `ekiden server ca` to check progress.\n",
     );
     show(data_dir)
 }

@@ -1,4 +1,4 @@
-//! The certificate that the API shows: the operator's own, or one of the cluster's authority; and that it stays good.
+//! Loads and renews the API's TLS certificate, from the operator's files or from the cluster CA.
 
 use crate::config::{ServerConfig, Tls};
 use anyhow::{Context, anyhow};
@@ -10,19 +10,19 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 use tokio::time::sleep;
 
-/// How often it is looked whether there is a new one.
+/// How often to check for a new certificate.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
 
-/// Who writes a certificate and its key has written both in this time.
+/// Delay before a retry, in case only one of the certificate and key files has been written.
 const WRITTEN_WITHIN: Duration = Duration::from_secs(2);
 
-/// A certificate that is kept good.
+/// Keeps the API's certificate up to date.
 pub(crate) struct Kept {
     source: Source,
-    /// What is shown.
+    /// The certificate in use.
     pair: Pair,
     shown: Certificate,
-    /// Why there is no new one, as it was told last.
+    /// The last renewal error that was logged.
     failure: Option<String>,
     until: IntGauge,
     is_stale: IntGauge,
@@ -33,11 +33,11 @@ pub(crate) struct Kept {
 enum Source {
     /// The operator's files.
     Files { certificate: PathBuf, key: PathBuf },
-    /// The authority in this data directory, for these hosts.
+    /// Issued for `hosts` by the CA in `data_dir`.
     Authority { data_dir: PathBuf, hosts: Vec<String> },
 }
 
-/// A certificate, with those of who made it, and its key: PEM.
+/// A certificate chain and its key, in PEM.
 #[derive(PartialEq, Eq)]
 struct Pair {
     certificates: Vec<u8>,
@@ -45,14 +45,14 @@ struct Pair {
 }
 
 impl Kept {
-    /// The first certificate; `None` where the API is served in the clear.
+    /// Loads the initial certificate. Returns `None` if TLS is disabled.
     pub(crate) fn new(config: &ServerConfig, registry: &Registry) -> anyhow::Result<Option<Self>> {
         let source = match &config.tls {
             Tls::Off => return Ok(None),
             Tls::Files { certificate, key } => Source::Files { certificate: certificate.clone(), key: key.clone() },
             Tls::Authority => Source::Authority { data_dir: config.member.data_dir.clone(), hosts: hosts(config) },
         };
-        Self::of(source, registry).context("the API has no certificate").map(Some)
+        Self::of(source, registry).context("cannot load the API certificate").map(Some)
     }
 
     fn of(source: Source, registry: &Registry) -> anyhow::Result<Self> {
@@ -60,9 +60,9 @@ impl Kept {
         let shown = Certificate::new(&pair.certificates, &pair.key).map_err(|it| anyhow!(source.explain(&it)))?;
         let until = IntGauge::new(
             "ekiden_http_certificate_until_seconds",
-            "Until when the API's certificate is good, in seconds since 1970.",
+            "Expiry of the API certificate, in seconds since the Unix epoch.",
         )?;
-        let help = "1 while the API shows an old certificate because the new one cannot be used.";
+        let help = "1 while the API serves an old certificate because the new one is unusable.";
         let is_stale = IntGauge::new("ekiden_http_certificate_stale", help)?;
         registry.register(Box::new(until.clone()))?;
         registry.register(Box::new(is_stale.clone()))?;
@@ -71,12 +71,12 @@ impl Kept {
         Ok(kept)
     }
 
-    /// What is shown, now and later.
+    /// Returns a handle that always holds the current certificate.
     pub(crate) fn certificate(&self) -> Certificate {
         self.shown.clone()
     }
 
-    /// Shows each new certificate, for as long as this runs.
+    /// Checks for new certificates forever.
     pub(crate) async fn keep(mut self) {
         loop {
             sleep(LOOK_EVERY).await;
@@ -93,7 +93,7 @@ impl Kept {
         let failure = renewed.err().map(|it| format!("{it:#}"));
         self.is_stale.set(failure.is_some().into());
         if let Some(why) = failure.as_ref().filter(|_| failure != self.failure) {
-            tracing::error!(why, "the API's new certificate cannot be used; the one before is shown on");
+            tracing::error!(why, "the new API certificate is unusable; still serving the previous one");
         }
         self.failure = failure;
     }
@@ -107,7 +107,7 @@ impl Kept {
         self.shown.replace(&pair.certificates, &pair.key).map_err(|it| anyhow!(self.source.explain(&it)))?;
         self.pair = pair;
         self.measure();
-        tracing::info!(valid = self.valid().map(tracing::field::display), "the API shows a new certificate");
+        tracing::info!(valid = self.valid().map(tracing::field::display), "loaded a new API certificate");
         Ok(())
     }
 
@@ -128,15 +128,15 @@ impl Source {
                 Ok(Pair { certificates: read(certificate)?, key: read(key)? })
             }
             Self::Authority { data_dir, hosts } => {
-                let authority = Authority::load(data_dir)?.context("this member has not got the authority's key")?;
+                let authority = Authority::load(data_dir)?.context("this server does not have the CA key")?;
                 let (certificates, key) = authority.certify_server(hosts, SystemTime::now())?;
                 Ok(Pair { certificates: certificates.into_bytes(), key: key.into_bytes() })
             }
         }
     }
 
-    /// What is there now. None: the authority needs not make another certificate for who shows a good one, with these
-    /// authorities behind it.
+    /// Reads or issues a certificate. `shown` holds the CA fingerprints of the current one, if it is not due for
+    /// renewal. Returns `None` if they are unchanged.
     fn renew(&self, shown: Option<Vec<String>>) -> anyhow::Result<Option<Pair>> {
         if let (Self::Authority { data_dir, .. }, Some(shown)) = (self, shown)
             && Authority::load(data_dir)?.is_some_and(|it| it.fingerprints() == shown)
@@ -146,7 +146,7 @@ impl Source {
         self.read().map(Some)
     }
 
-    /// Says where it is that something is wrong.
+    /// Prefixes an error with the file names, if any.
     fn explain(&self, why: &str) -> String {
         match self {
             Self::Files { certificate, key } => format!("{} and {}: {why}", certificate.display(), key.display()),
@@ -155,7 +155,7 @@ impl Source {
     }
 }
 
-/// Under which names and addresses the API of this member is called.
+/// Returns the names and addresses that the certificate must cover.
 fn hosts(config: &ServerConfig) -> Vec<String> {
     let own = config.member.members.get(&config.member.id).map(|it| it.http.as_str());
     let machine = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
@@ -164,7 +164,7 @@ fn hosts(config: &ServerConfig) -> Vec<String> {
     all.filter(|it| !it.is_empty()).map(str::to_owned).collect::<BTreeSet<_>>().into_iter().collect()
 }
 
-/// The host of `host:port`, or of a host alone.
+/// Strips the port and brackets from `host[:port]`.
 fn bare(place: &str) -> &str {
     let host = place.rsplit_once(':').filter(|(_, port)| !port.contains(']')).map_or(place, |it| it.0);
     host.trim_matches(['[', ']'])
@@ -175,7 +175,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hosts_are_without_ports() {
+    fn strips_port_from_host() {
         for (place, expect) in
             [("10.0.0.1:8080", "10.0.0.1"), ("[::1]:80", "::1"), ("[::1]", "::1"), ("*.a.example", "*.a.example")]
         {
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn new_files_are_shown_and_broken_ones_are_told_of() {
+    async fn reloads_files_and_reports_broken_ones() {
         let dir = tempfile::tempdir().unwrap();
         let authority = Authority::found("test", SystemTime::now()).unwrap();
         let [certificate, key] = ["c.pem", "k.pem"].map(|it| dir.path().join(it));
@@ -198,7 +198,7 @@ mod tests {
         let source = Source::Files { certificate: certificate.clone(), key: key.clone() };
         let mut kept = Kept::of(source, &Registry::new()).unwrap();
         assert!(kept.until.get() > 0);
-        // A certificate whose key is not there yet.
+        // The certificate has been written, but not its key.
         let (second, its_key) = write();
         kept.look().await;
         assert_eq!(kept.is_stale.get(), 1);

@@ -1,14 +1,14 @@
-//! The command line's grammar: three roles of a process, and every verb of the operators.
+//! The top-level command line: the three daemons and the client commands.
 
 use crate::admission::{AgentVerb, ServerVerb};
 use crate::config::{AgentArgs, DevArgs, ServerArgs};
 use clap::{ArgAction, Parser, Subcommand};
 use std::process::ExitCode;
 
-/// Exit code of a wrong command line; `sysexits.h` calls it `EX_USAGE`.
+/// Exit code for an invalid command line (`EX_USAGE` in `sysexits.h`).
 const USAGE: u8 = 64;
 
-/// Runs containers on many machines, as Marathon did
+/// Ekiden is a container orchestrator with a Marathon-compatible API.
 #[derive(Debug, Parser)]
 #[command(name = "ekiden", version, max_term_width = 100, after_help = AFTER_HELP, disable_help_flag = true)]
 pub(crate) struct Cli {
@@ -26,23 +26,23 @@ Try it: `ekiden dev --data-dir ~/.ekiden-dev` in one terminal; in another `ekide
 
 `ekiden help exit-codes` says what each exit code means, `ekiden help app-file` what can stand in an app file.";
 
-/// Everything that the program can do.
+/// All top-level commands.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Run everything in one process, on the local Docker engine: to try out and to develop
+    /// Run a single-process cluster for development
     #[command(display_order = 1)]
     Dev(Box<DevArgs>),
-    /// Run a member of the control plane; found a cluster, and invite others
+    /// Run or administer a control plane server
     #[command(display_order = 2)]
     Server(Box<Server>),
-    /// Run a machine's agent, or have it join
+    /// Run a node agent
     #[command(display_order = 3)]
     Agent(Agent),
     #[command(flatten)]
     Verb(ctl::Verb),
 }
 
-/// A member of the control plane: it runs, unless something else is said.
+/// Runs a server unless a subcommand is given.
 #[derive(Debug, clap::Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Server {
@@ -52,7 +52,7 @@ pub(crate) struct Server {
     pub(crate) args: ServerArgs,
 }
 
-/// A machine's agent: it runs, unless something else is said.
+/// Runs an agent unless a subcommand is given.
 #[derive(Debug, clap::Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Agent {
@@ -62,9 +62,9 @@ pub(crate) struct Agent {
     pub(crate) args: AgentArgs,
 }
 
-/// Prints help, the version or what is wrong with the command line.
+/// Prints help, the version or a usage error, and returns the exit code.
 pub(crate) fn refuse(err: &clap::Error) -> ExitCode {
-    // A closed pipe behind `--help` is no failure.
+    // A closed pipe after `--help` is not an error.
     let _ = err.print();
     if err.use_stderr() { ExitCode::from(USAGE) } else { ExitCode::SUCCESS }
 }
@@ -75,25 +75,25 @@ mod tests {
     use clap::CommandFactory;
 
     #[test]
-    fn the_grammar_has_no_contradictions() {
+    fn clap_definition_is_valid() {
         Cli::command().debug_assert();
     }
 
     #[test]
-    fn global_options_stand_before_and_after_a_verb() {
+    fn accepts_global_options_in_any_position() {
         for line in ["ekiden -o json app list", "ekiden app list -o json", "ekiden app -o json list"] {
             let cli = Cli::try_parse_from(line.split(' ')).unwrap();
             assert_eq!(cli.global.output, ctl::Output::Json, "{line}");
         }
     }
 
-    /// `docs/cli.md`, which users read in place of this.
+    /// The command reference.
     const REFERENCE: &str = include_str!("../../../docs/cli.md");
 
     #[test]
-    fn the_reference_names_every_verb() {
+    fn reference_lists_every_command() {
         let cli = Cli::command();
-        // The daemons, the same verbs behind another word, and what is printed here in its own way.
+        // Skip the daemons, the `marathon` aliases and the help topics.
         let others = ["dev", "server", "agent", "marathon", "exit-codes", "app-file"];
         assert!(REFERENCE.contains("marathon"));
         for verb in cli.get_subcommands().filter(|it| !others.contains(&it.get_name())) {
@@ -101,13 +101,13 @@ mod tests {
             let nouns = below.iter().map(|it| format!("{} {}", verb.get_name(), it.get_name()));
             let lines = if below.is_empty() { vec![verb.get_name().to_owned()] } else { nouns.collect() };
             for line in lines {
-                assert!(REFERENCE.contains(&format!("`{line}")), "docs/cli.md does not name `{line}`");
+                assert!(REFERENCE.contains(&format!("`{line}")), "the CLI reference does not mention `{line}`");
             }
         }
     }
 
     #[test]
-    fn help_names_no_file_that_only_a_clone_has() {
+    fn help_mentions_no_repository_paths() {
         fn check(command: &mut clap::Command) {
             let help = command.render_long_help().to_string();
             let named = help.split_whitespace().find(|it| it.contains("docs/") || it.contains("deploy/"));
@@ -118,12 +118,12 @@ mod tests {
     }
 
     #[test]
-    fn the_reference_names_every_exit_code() {
+    fn reference_lists_every_exit_code() {
         use ctl::error::Kind;
         let help = Cli::command().find_subcommand_mut("exit-codes").unwrap().render_help().to_string();
         let named = |code: u8| REFERENCE.contains(&format!("\n| {code} | ")) && help.contains(&format!(" {code}  "));
         for code in Kind::ALL.map(Kind::code) {
-            assert!(named(code), "docs/cli.md or --help does not name exit code {code}");
+            assert!(named(code), "the CLI reference or --help does not list exit code {code}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `ekiden dev`: one member and one agent in one process, to try out and to develop.
+//! `ekiden dev`: a server and an agent in one process, for development.
 
 use crate::admission;
 use crate::config::{DevArgs, DevConfig, LogConfig, Violations};
@@ -19,13 +19,12 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio_util::sync::CancellationToken;
 
-/// One member has nobody to wait for: a short tick makes it lead in half a second.
+/// A single server waits for no peers, so a short tick makes it leader in half a second.
 const TICK: Duration = Duration::from_millis(25);
 
-/// As in a cluster.
+/// The same as the server's default.
 const SNAPSHOT_ENTRIES: u64 = 10_000;
 
-/// How often the start looks whether all is ready.
 const READY_LOOK: Duration = Duration::from_millis(20);
 
 const TEMPORARY_WARNING: &str = "\
@@ -34,7 +33,7 @@ warning: state and volumes are temporary: the next start is an empty cluster, an
 
 ";
 
-/// Checks what was typed.
+/// Validates the arguments.
 pub(crate) fn prepare(args: DevArgs) -> Result<(DevConfig, LogConfig), Violations> {
     args.check()
 }
@@ -48,8 +47,8 @@ pub(crate) async fn run(
     let registry = server::registry()?;
     let http = server::listen(config.listen).await?;
     let link = server::listen(SocketAddr::from((Ipv4Addr::LOCALHOST, 0))).await?;
-    let listen = http.local_addr().context("the API's address is unknown")?;
-    let link_address = link.local_addr().context("the link's address is unknown")?;
+    let listen = http.local_addr().context("cannot get the API's listen address")?;
+    let link_address = link.local_addr().context("cannot get the RPC listen address")?;
     let data_dir = match &config.data_dir {
         Some(dir) => dir.clone(),
         None => temporary()?,
@@ -74,16 +73,16 @@ pub(crate) async fn run(
         ports: config.ports,
         docker: agent::config::DockerArgs {
             host: config.docker,
-            // Laptops are full.
+            // Laptop disks are often nearly full.
             disk_max_percent: Some(100),
             ..agent::config::DockerArgs::default()
         },
         consul: agent::config::ConsulArgs { address: config.consul, ..agent::config::ConsulArgs::default() },
-        // Whoever reaches it has this machine's Docker anyway.
+        // A local user already has access to this host's Docker daemon.
         exec: listen.ip().is_loopback(),
         ..config.allowed.into_agent()
     };
-    let agent = agent.check().context("the agent cannot be configured")?;
+    let agent = agent.check().context("invalid agent configuration")?;
 
     let mut welcome = welcome(listen, &data_dir);
     if config.data_dir.is_none() {
@@ -91,7 +90,7 @@ pub(crate) async fn run(
         welcome += TEMPORARY_WARNING;
     }
 
-    let (known_member, known_agent) = identities(&member, &agent.data_dir).context("cannot make certificates")?;
+    let (known_member, known_agent) = identities(&member, &agent.data_dir).context("cannot create certificates")?;
     let server = Server::start(member, known_member, link, &registry)?;
     let agent_shutdown = CancellationToken::new();
     let agent = tokio::spawn(agent::run(agent, known_agent, registry.clone(), agent_shutdown.clone()));
@@ -119,12 +118,12 @@ pub(crate) async fn run(
             shell_word(&data_dir.to_string_lossy())
         ));
     }
-    let ended = agent.await.context("the agent panicked")?.context("the agent cannot run");
+    let ended = agent.await.context("the agent panicked")?.context("cannot run the agent");
     served.and(ended)
 }
 
-/// Who the member and the agent are to each other: the authority stays in the data directory, certificates are made anew at
-/// each start.
+/// Returns the identities of the server and the agent. The CA persists in the data directory, and certificates are
+/// reissued on each start.
 fn identities(member: &scheduler::Config, agent_dir: &Path) -> Result<(Identity, Identity), identity::Error> {
     let subject = |role| Subject { cluster: member.cluster.clone(), role, since: 0 };
     let authority = match Authority::load(&member.data_dir)? {
@@ -136,12 +135,12 @@ fn identities(member: &scheduler::Config, agent_dir: &Path) -> Result<(Identity,
     Ok((certified(Role::Member(member.id), &member.data_dir)?, certified(Role::Agent(number), agent_dir)?))
 }
 
-/// Where ports of instances are reached: on the address of the API, if that is one.
+/// Returns the address of instances' ports: the API's, or loopback if that is a wildcard.
 fn host_of_ports(listen: SocketAddr) -> String {
     if listen.ip().is_unspecified() { Ipv4Addr::LOCALHOST.to_string() } else { listen.ip().to_string() }
 }
 
-/// Says what there is once it can be used: the member leads, and the node is there.
+/// Prints the welcome message once the node has registered.
 async fn greet(control: Control, welcome: String) {
     while control.local().n_nodes() == 0 {
         tokio::time::sleep(READY_LOOK).await;
@@ -149,11 +148,11 @@ async fn greet(control: Control, welcome: String) {
     say(&welcome);
 }
 
-/// A new directory that nobody else can read.
+/// Creates a temporary directory that only this user can read.
 fn temporary() -> anyhow::Result<PathBuf> {
     let nanos = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |it| it.as_nanos());
     let dir = std::env::temp_dir().join(format!("{TEMPORARY_PREFIX}{}-{nanos:x}", std::process::id()));
-    DirBuilder::new().mode(0o700).create(&dir).with_context(|| format!("cannot make {}", dir.display()))?;
+    DirBuilder::new().mode(0o700).create(&dir).with_context(|| format!("cannot create {}", dir.display()))?;
     Ok(dir)
 }
 
@@ -161,8 +160,9 @@ fn welcome(listen: SocketAddr, data_dir: &Path) -> String {
     let url = format!("http://{listen}");
     let option = if url == "http://127.0.0.1:8080" { String::new() } else { format!(" --url {url}") };
     format!(
-        "\nEkiden answers at {url}\n  web UI        {url}/\n  data          {}\n  deploy        ekiden init web --image nginx --port 80 && ekiden{option} deploy --wait\n  \
-         look          ekiden{option} app list\n  Marathon API  curl {url}/v2/apps\n  stop          Ctrl-C; containers run on\n\n",
+        "\nEkiden is running at {url}\n  web UI        {url}/\n  data          {}\n  deploy        ekiden init web \
+         --image nginx --port 80 && ekiden{option} deploy --wait\n  list apps     ekiden{option} app list\n  \
+         Marathon API  curl {url}/v2/apps\n  stop          Ctrl-C; containers keep running\n\n",
         data_dir.display()
     )
 }

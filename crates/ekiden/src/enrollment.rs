@@ -28,8 +28,8 @@ pub(crate) async fn server(config: &ServerConfig, rpc: &TcpListener) -> anyhow::
     let is_alone = listed == [*id];
     if is_alone && claim.founders != listed {
         let problem = format!(
-            "{} has no certificate, but belongs to a cluster with other servers\n\
-             Restore its `identity` directory or its [[members]] list, or replace this server",
+            "{} has no certificate, but belongs to a cluster with other servers\nRestore its `identity` directory or \
+             its [[servers]] list, or replace this server",
             data_dir.display()
         );
         return Err(Violations::one("data_dir", problem).into());
@@ -49,7 +49,7 @@ pub(crate) async fn agent(data_dir: &Path, servers: &[String]) -> anyhow::Result
     let node = agent::identity_of(data_dir);
     let named = node.map(|it| format!(" --node-id {it:016x}")).unwrap_or_default();
     let hint = format!(
-        "To use a join token, run this on a server, then run its output here: ekiden server invite agent{named}"
+        "To use a join token, run this on a server, then run its output here: ekiden server join-token agent{named}"
     );
     let (request, mut progress) = (Request::new()?, Progress::default());
     loop {

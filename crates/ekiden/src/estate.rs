@@ -1,9 +1,9 @@
-//! What lost nodes left in Consul.
+//! Removes the stale Consul registrations of lost nodes.
 //!
-//! A node's own agent deletes its entries; that of a machine without power deletes nothing. Consul goes on naming them to
-//! everybody until it notices, which takes it some five seconds, and to whoever reads its catalog for three days. So a
-//! leader that has a Consul agent at hand deletes those whose instances are not waited for: as soon as others serve in their
-//! place, or Consul too holds the node for dead.
+//! An agent normally deregisters its own services, but cannot if its host loses power. Consul keeps returning them
+//! until it detects the failure, after about five seconds, and keeps them in its catalog for three days. So a leader
+//! with a Consul agent configured removes the registrations of instances that it no longer waits for, as soon as their
+//! replacements are healthy or Consul also considers the node dead.
 
 use cluster::State;
 use cluster::liveness::estate::{is_left_behind, is_made_up_for, left_behind};
@@ -15,21 +15,20 @@ use scheduler::Control;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-/// So often the leader looks whether others serve in the place of what was lost. It asks nobody for that.
+/// How often the leader checks its local state for replaced instances.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// For a while after that has changed it asks Consul as often as that: it may notice later, and answers nobody where it lost
-/// its own leader as well.
+/// How often it queries Consul shortly after a change. Consul may detect the failure later, and does not respond if it
+/// has lost its own leader too.
 const ASK_EVERY: Duration = Duration::from_millis(500);
 const FOR_A_WHILE: Duration = Duration::from_secs(30);
 
-/// And so often otherwise.
+/// How often it queries Consul otherwise.
 const NOW_AND_THEN: Duration = Duration::from_mins(1);
 
-/// So many entries are deleted at a time.
 const AT_ONCE: usize = 16;
 
-/// Deletes what lost nodes left, whenever this member leads, for ever.
+/// Removes stale registrations whenever this server is the leader. Never returns.
 pub(crate) async fn settle(control: Control, consul: Client) {
     let (mut left, mut left_at, mut asked_at) = (Vec::new(), Instant::now(), Instant::now());
     loop {
@@ -50,17 +49,17 @@ pub(crate) async fn settle(control: Control, consul: Client) {
         asked_at = Instant::now();
         match strike_all(&state, &consul).await {
             Ok(0) => {}
-            Ok(n) => tracing::info!(n, "deleted from Consul what lost nodes left"),
-            // Once in a while is often enough to say so.
+            Ok(n) => tracing::info!(n, "removed stale Consul registrations of lost nodes"),
+            // Log only at the slow rate.
             Err(error) if pause == NOW_AND_THEN => {
-                tracing::warn!(error = with_causes(&error), "what lost nodes left in Consul cannot be deleted yet");
+                tracing::warn!(error = with_causes(&error), "cannot remove stale Consul registrations of lost nodes; will retry");
             }
             Err(_) => {}
         }
     }
 }
 
-/// Deletes all that was left behind; returns how many entries.
+/// Removes all stale registrations and returns their count.
 async fn strike_all(state: &State, consul: &Client) -> Result<usize, Error> {
     let mut n = 0;
     let dead = consul.dead_nodes().await?;

@@ -1,29 +1,29 @@
-//! How many files this process may have open.
+//! The open file limit.
 //!
-//! Shells and systemd start programs with a soft limit of 1024 for the sake of those that use `select`, and let them
-//! raise it. What is left is shared out: half to connections of the API, the rest to the log and everybody else.
+//! Shells and systemd set a soft limit of 1024 for the sake of programs that use `select`, and let others raise it.
+//! Half of the limit goes to API connections, and the rest to the log and everything else.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Fewer are too few to serve anybody beside the log and the engine.
+/// Below this, the log and the Docker client leave too few descriptors for serving clients.
 const TOO_FEW: u64 = 512;
 
-/// Raises the limit as far as it may be raised.
+/// Raises the soft limit to the hard limit.
 pub(crate) fn raise_limit() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     if current == maximum {
         return;
     }
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
-        tracing::warn!(%error, ?current, ?maximum, "the limit of open files could not be raised");
+        tracing::warn!(%error, ?current, ?maximum, "cannot raise the open file limit");
     }
 }
 
-/// How many there may be.
+/// Returns the current limit, and warns if it is low.
 pub(crate) fn limit() -> u64 {
     let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
     if limit < TOO_FEW {
-        tracing::warn!(limit, "this process may have few files open: raise its hard limit (LimitNOFILE, ulimit -Hn)");
+        tracing::warn!(limit, "the open file limit is low; raise the hard limit (LimitNOFILE, ulimit -Hn)");
     }
     limit
 }
@@ -33,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_limit_is_raised_to_the_hard_one() {
+    fn raises_soft_limit_to_hard_limit() {
         let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
         let lower = Some(maximum.unwrap_or(u64::MAX).min(512));
         setrlimit(Resource::Nofile, Rlimit { current: lower, maximum }).unwrap();

@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn names_the_containers_of_stopped_and_unknown_runs_only() {
+    fn reports_only_containers_of_stopped_and_unknown_runs() {
         let parent = tempfile::Builder::new().prefix("my tmp").tempdir().unwrap();
         for id in [1, 2] {
             let dir = parent.path().join(format!("{TEMPORARY_PREFIX}{id}/agent"));

@@ -1,4 +1,4 @@
-//! Logs of daemons: lines of text or JSON on stderr, at levels that can be changed while they run.
+//! Daemon logging: text or JSON lines on stderr, with levels that can be changed at run time.
 
 use crate::config::{LogConfig, LogFormat};
 use api::shared::logging::{Level, Logging};
@@ -10,13 +10,13 @@ use std::time::Duration;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::MakeWriter;
 
-/// What stands for all loggers without a level of their own.
+/// The name of the default logger.
 const ROOT: &str = "ROOT";
 
-/// A library whose log could show tokens: only who starts the program may turn it on.
+/// A dependency whose logs may contain tokens. It can be enabled only at startup.
 const SECRETIVE: &str = "rustify";
 
-/// Writes to stderr and never fails: a daemon goes on without whoever read its logs.
+/// Writes to stderr and ignores errors, so that the daemon survives a closed log pipe.
 #[derive(Clone, Copy)]
 struct Stderr;
 
@@ -39,14 +39,14 @@ impl<'a> MakeWriter<'a> for Stderr {
     }
 }
 
-/// Logs from now on, panics too. Returns what changes the levels.
+/// Installs the logger and a panic hook. Returns a handle for changing levels.
 pub(crate) fn start(config: LogConfig) -> Arc<dyn Logging> {
     let color = io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|it| it.is_empty());
     let subscriber = tracing_subscriber::fmt()
         .with_env_filter(config.filter)
         .with_writer(Stderr)
         .with_ansi(color)
-        // It would report its own failures by a macro that panics.
+        // It reports its own errors with a macro that can panic.
         .log_internal_errors(false);
     let (started, reload): (_, Reload) = match config.format {
         LogFormat::Text => {
@@ -62,18 +62,18 @@ pub(crate) fn start(config: LogConfig) -> Arc<dyn Logging> {
             (tracing::subscriber::set_global_default(subscriber.finish()), Box::new(reload))
         }
     };
-    debug_assert!(started.is_ok(), "logs are started once");
+    debug_assert!(started.is_ok(), "logging is initialized only once");
     std::panic::set_hook(Box::new(|panic| {
         let thread = std::thread::current();
-        tracing::error!(thread = thread.name().unwrap_or("unnamed"), "this is a defect in Ekiden: {panic}");
+        tracing::error!(thread = thread.name().unwrap_or("unnamed"), "this is a bug in Ekiden: {panic}");
     }));
     Arc::new(Levels::new(config.directives, reload))
 }
 
-/// Puts a new filter in the place of the old.
+/// Replaces the active filter.
 type Reload = Box<dyn Fn(EnvFilter) -> Result<(), String> + Send + Sync>;
 
-/// The levels as configured, and those that were changed since. A clone is a handle to the same ones.
+/// The configured log levels and their overrides. Clones share state.
 #[derive(Clone)]
 struct Levels(Arc<Inner>);
 
@@ -83,11 +83,11 @@ struct Inner {
     changed: Mutex<BTreeMap<String, Change>>,
 }
 
-/// A level that was set while the program runs.
+/// A level set at run time.
 #[derive(Clone, Copy)]
 struct Change {
     level: Level,
-    /// Tells it from earlier ones of the same logger, whose time may end later.
+    /// Distinguishes this override from earlier ones of the same logger, which may expire later.
     number: u64,
 }
 
@@ -100,7 +100,7 @@ impl Levels {
         self.0.changed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes the filter anew: later directives win over earlier ones.
+    /// Rebuilds the filter. Later directives override earlier ones.
     fn apply(&self, changed: &BTreeMap<String, Change>) -> Result<(), String> {
         let mut directives = self.0.configured.clone();
         for (logger, change) in changed {
@@ -112,14 +112,14 @@ impl Levels {
         (self.0.reload)(filter)
     }
 
-    /// Takes a change back, unless another one came after it.
+    /// Reverts an override unless a newer one replaced it.
     fn take_back(&self, logger: &str, number: u64) {
         let mut changed = self.changed();
         if changed.get(logger).is_some_and(|it| it.number == number) {
             changed.remove(logger);
             match self.apply(&changed) {
-                Ok(()) => tracing::info!(logger, "its log level is the configured one again"),
-                Err(why) => tracing::warn!(logger, why, "its log level could not be taken back"),
+                Ok(()) => tracing::info!(logger, "restored the configured log level"),
+                Err(why) => tracing::warn!(logger, why, "cannot restore the configured log level"),
             }
         }
     }
@@ -138,7 +138,7 @@ impl Logging for Levels {
             match directive.split_once('=') {
                 Some((logger, level)) => levels.insert(logger.to_owned(), level.to_lowercase()),
                 None if Level::parse(directive).is_some() => levels.insert(ROOT.to_owned(), directive.to_lowercase()),
-                // A logger alone, which tells all.
+                // A target without a level enables everything.
                 None => levels.insert(directive.to_owned(), Level::Trace.name().to_owned()),
             };
         }
@@ -152,12 +152,12 @@ impl Logging for Levels {
         });
         if !is_path {
             return Err(format!(
-                "'{}' is no logger: name a module, such as scheduler, or {ROOT}",
+                "'{}' is not a valid logger; use a module name, such as scheduler, or {ROOT}",
                 logger.escape_debug()
             ));
         }
         if logger.split("::").next() == Some(SECRETIVE) {
-            return Err(format!("the log of '{SECRETIVE}' could show tokens: only --log can turn it on"));
+            return Err(format!("logs from '{SECRETIVE}' may contain tokens and can only be enabled with --log"));
         }
         let mut changed = self.changed();
         let number = changed.values().map(|it| it.number).max().unwrap_or(0) + 1;
@@ -185,7 +185,7 @@ impl Logging for Levels {
 mod tests {
     use super::*;
 
-    /// Levels, and the filter that is in place.
+    /// Returns the levels and the active filter.
     fn levels(configured: &str) -> (Levels, Arc<Mutex<String>>) {
         let seen = Arc::new(Mutex::new(String::new()));
         let shown = Arc::clone(&seen);
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn levels_are_those_of_the_configuration_and_what_was_set_since() {
+    fn combines_configured_levels_and_overrides() {
         let (levels, seen) = levels("info,consulrs=WARN,rustify=off");
         assert_eq!(levels.levels(), map(&[("ROOT", "info"), ("consulrs", "warn"), ("rustify", "off")]));
         levels.set("scheduler::control", Level::Debug, None).unwrap();
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_logger_or_could_show_tokens_is_refused() {
+    fn rejects_invalid_and_sensitive_loggers() {
         let (levels, seen) = levels("info");
         for bad in ["", "a b", "a=debug,b", "[span]", "a::", "rustify", "rustify::http"] {
             levels.set(bad, Level::Trace, None).expect_err(bad);
@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_level_that_was_set_for_a_time_is_taken_back() {
+    async fn temporary_override_expires() {
         let (levels, _) = levels("info");
         let moment = Some(Duration::from_millis(20));
         levels.set("api", Level::Debug, moment).unwrap();
@@ -240,6 +240,6 @@ mod tests {
         };
         tokio::time::timeout(Duration::from_secs(10), taken_back).await.unwrap();
         levels.take_back("cluster", 2);
-        assert_eq!(levels.levels(), map(&[("ROOT", "info"), ("cluster", "trace")]), "a later change stays");
+        assert_eq!(levels.levels(), map(&[("ROOT", "info"), ("cluster", "trace")]), "a newer override is kept");
     }
 }

@@ -1,9 +1,9 @@
-//! Ekiden: one binary for the control plane, the machines and the operators.
+//! The `ekiden` binary: server, agent and CLI.
 //!
-//! [`main`] lists everything it can do. `config/*` says what is typed, in which places, and what it means;
-//! `dev`, `server` and `agent` put the parts of a process together and take them apart again; `admission` is how members
-//! and agents come to a cluster, `restore` how that comes back from a snapshot, `ca` by whom they are known, `certificate` what the API shows its clients.
-//! `enrollment` gets the first certificate of a process that starts without `init` or `join`.
+//! [`main`] dispatches the commands, and `config` parses and validates their settings. `dev`, `server` and `agent`
+//! start and stop the daemons. `bootstrap` creates and joins clusters, `restore` restores one from a snapshot, `ca`
+//! manages the CA, and `certificate` renews the API's certificate. `enrollment` gets the first certificate of a process
+//! that starts without `init` or `join`.
 
 mod admission;
 mod agent;
@@ -30,8 +30,8 @@ use cli::{Agent, Cli, Command, Server};
 use mimalloc::MiMalloc;
 use std::process::ExitCode;
 
-/// A command makes and drops some hundred small things, the last of them often on another thread than the one that
-/// made them; the C library's allocator takes a quarter of a member's time with that (docs/decisions/0039).
+/// Each command makes a few hundred small allocations, which are often freed on another thread. With the libc
+/// allocator, that takes a quarter of a server's time.
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 

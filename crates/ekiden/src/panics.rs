@@ -1,12 +1,12 @@
-//! What a panic does to a daemon: it ends it, except where a request is answered.
+//! Aborts a daemon on any panic outside a request handler.
 //!
-//! A thread that panics leaves things half done, and the others would go on with them: a replica that applied half an
-//! entry, a task of the leader that is missing for ever. A process that ends is started again and reads its log. Requests
-//! are the exception ([`api::transport::panics`]).
+//! A panicking thread leaves inconsistent state that other threads would keep using, such as a half-applied log entry
+//! or a dead leader task. An aborted process is restarted and replays its log. Request handlers are the exception
+//! ([`api::transport::panics`]).
 
 use std::panic::{PanicHookInfo, set_hook, take_hook};
 
-/// From now on a panic ends the process.
+/// Installs a hook that aborts the process on panic.
 pub(crate) fn end_the_process() {
     let print = take_hook();
     set_hook(Box::new(move |panic: &PanicHookInfo<'_>| {
@@ -23,19 +23,19 @@ mod tests {
     use std::os::unix::process::ExitStatusExt;
     use std::process::{Command, ExitStatus};
 
-    /// Names what the test is to do in a process of its own.
+    /// Selects the scenario in the child process.
     const WHAT: &str = "EKIDEN_TEST_PANICS";
     const ABORTED: i32 = 6;
 
-    /// Runs this test in a process of its own.
+    /// Runs the named test in a child process.
     fn run(name: &str, what: &str) -> ExitStatus {
         let mut command = Command::new(std::env::current_exe().unwrap());
         command.args([&format!("panics::tests::{name}"), "--exact"]).env(WHAT, what).output().unwrap().status
     }
 
     #[test]
-    fn a_panic_ends_the_process_wherever_it_is() {
-        let name = "a_panic_ends_the_process_wherever_it_is";
+    fn panic_aborts_on_any_thread() {
+        let name = "panic_aborts_on_any_thread";
         let Ok(what) = std::env::var(WHAT) else {
             for what in ["thread", "task", "blocking"] {
                 assert_eq!(run(name, what).signal(), Some(ABORTED), "in a {what}");
@@ -45,20 +45,20 @@ mod tests {
         end_the_process();
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).build().unwrap();
         match what.as_str() {
-            "thread" => drop(std::thread::spawn(|| panic!("planted")).join()),
-            "task" => drop(runtime.block_on(runtime.spawn(async { panic!("planted") }))),
-            _ => drop(runtime.block_on(runtime.spawn_blocking(|| panic!("planted")))),
+            "thread" => drop(std::thread::spawn(|| panic!("injected")).join()),
+            "task" => drop(runtime.block_on(runtime.spawn(async { panic!("injected") }))),
+            _ => drop(runtime.block_on(runtime.spawn_blocking(|| panic!("injected")))),
         }
     }
 
     #[test]
-    fn a_panic_of_a_request_does_not() {
-        let name = "a_panic_of_a_request_does_not";
+    fn request_panic_does_not_abort() {
+        let name = "request_panic_does_not_abort";
         if std::env::var(WHAT).is_err() {
             assert!(run(name, "request").success());
             return;
         }
         end_the_process();
-        assert!(api::transport::panics::contain(|| panic!("planted")).is_err());
+        assert!(api::transport::panics::contain(|| panic!("injected")).is_err());
     }
 }

@@ -1,4 +1,4 @@
-//! What every kind of process shares: its runtime, its end by a signal, and its exit code.
+//! Runtime setup, signal handling and exit codes for all commands.
 
 use crate::config::{LogConfig, Violations};
 use crate::{files, logs, panics};
@@ -13,20 +13,20 @@ use tokio::runtime;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
-/// Exit code of a wrong configuration, and of a member that does not belong to its cluster any more; `sysexits.h` calls it
-/// `EX_CONFIG`. The systemd units do not start again after it.
+/// Exit code for an invalid configuration or a server that was removed from its cluster (`EX_CONFIG` in `sysexits.h`).
+/// The systemd units do not restart on it.
 const CONFIGURATION: u8 = 78;
 
-/// Threads of a daemon that run its tasks. The replica and slow file operations have threads of their own.
+/// The maximum number of Tokio workers. The replica and slow file operations have their own threads.
 const WORKERS_MAX: usize = 4;
 
-/// File operations of agents are few and short.
+/// Agents do only a few short file operations.
 const BLOCKING_THREADS_MAX: usize = 16;
 
-/// After the roles have ended, what is left has so long: nothing of it is worth waiting for.
+/// How long to wait for remaining tasks at shutdown. None of them needs to finish.
 const LEFTOVERS_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Configures a daemon, runs it until a signal or its own end, and returns its exit code.
+/// Runs a daemon until it exits or receives a signal, and returns its exit code.
 pub(crate) fn daemon<C, F>(
     prepare: impl FnOnce() -> Result<(C, LogConfig), Violations>,
     run: impl FnOnce(C, Arc<dyn Logging>, CancellationToken) -> F,
@@ -54,7 +54,7 @@ where
     }
 }
 
-/// Prints the problems of a configuration and returns the exit code for them.
+/// Prints configuration errors and returns their exit code.
 fn misconfigured(violations: &impl ToString) -> ExitCode {
     say(&violations.to_string());
     ExitCode::from(CONFIGURATION)
@@ -70,7 +70,7 @@ where
         .max_blocking_threads(BLOCKING_THREADS_MAX)
         .enable_all()
         .build()
-        .context("cannot start the threads")?;
+        .context("cannot start the async runtime")?;
     let done = runtime.block_on(async {
         let shutdown = CancellationToken::new();
         let mut terminate = signal(SignalKind::terminate()).context("cannot listen for SIGTERM")?;
@@ -84,10 +84,10 @@ where
                 _ = interrupt.recv() => "SIGINT",
             };
             if shutdown.is_cancelled() {
-                tracing::warn!("{name} again: ending at once");
+                tracing::warn!("received {name} again; exiting immediately");
                 return Ok(());
             }
-            tracing::info!("{name}: ending; containers run on");
+            tracing::info!("received {name}; shutting down, containers keep running");
             shutdown.cancel();
         }
     });
@@ -95,10 +95,10 @@ where
     done
 }
 
-/// Does one thing of this machine, and returns its exit code.
+/// Runs a local administrative command and returns its exit code.
 pub(crate) fn once(work: impl Future<Output = anyhow::Result<()>>) -> ExitCode {
     let runtime = runtime::Builder::new_current_thread().enable_all().build();
-    match runtime.context("cannot start").and_then(|it| it.block_on(work)) {
+    match runtime.context("cannot start the async runtime").and_then(|it| it.block_on(work)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(err) if err.is::<Violations>() => misconfigured(&err),
         Err(err) => {
@@ -108,22 +108,22 @@ pub(crate) fn once(work: impl Future<Output = anyhow::Result<()>>) -> ExitCode {
     }
 }
 
-/// Runs a verb and returns its exit code.
+/// Runs a client command and returns its exit code.
 pub(crate) fn verb(args: ctl::Args, program: &clap::Command) -> ExitCode {
     let runtime = match runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(err) => {
-            say(&format!("error: cannot start: {err}\n"));
+            say(&format!("error: cannot start the async runtime: {err}\n"));
             return ExitCode::FAILURE;
         }
     };
     let code = runtime.block_on(async { ctl::run(args, program, &mut ctl::Io::of_process()).await });
-    // A read of stdin or a name look-up may still be under way.
+    // A read from stdin or a DNS lookup may still be in progress.
     runtime.shutdown_background();
     ExitCode::from(code)
 }
 
-/// Tells people something on stderr; where there is none, nobody misses it.
+/// Writes to stderr, ignoring errors.
 pub(crate) fn say(text: &str) {
     let _ = std::io::stderr().write_all(text.as_bytes());
 }

@@ -1,4 +1,4 @@
-//! `ekiden server restore`: a cluster that begins again from a snapshot, on this machine.
+//! `ekiden server restore`: restores a cluster from a snapshot on this host.
 
 use crate::config::ServerDir;
 use crate::process::say;
@@ -12,29 +12,28 @@ use std::time::SystemTime;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct RestoreArgs {
-    /// What `ekiden snapshot save` or a member has written; `-` is stdin
+    /// A snapshot from `ekiden snapshot save` or a scheduled backup; `-` reads stdin
     #[arg(value_name = "FILE")]
     file: PathBuf,
     #[command(flatten)]
     pub(crate) dir: ServerDir,
-    /// Go on without the cluster's keys, of which no copy is left: each agent is to be invited again, and each secret to be
-    /// set anew
+    /// Restore without the cluster's keys; every agent must join again and every secret must be set again
     #[arg(long)]
     without_keys: bool,
 }
 
-/// Makes a member that has the cluster alone, as it was saved.
+/// Creates a single-server cluster from a snapshot.
 pub(crate) fn restore(RestoreArgs { file, dir, without_keys }: &RestoreArgs) -> anyhow::Result<()> {
     let data_dir = &dir.path()?;
     let name = file.display();
     let bytes = read(file).with_context(|| format!("cannot read {name}"))?;
-    let saved = snapshot::read(&bytes).with_context(|| format!("{name} cannot be used"))?;
+    let saved = snapshot::read(&bytes).with_context(|| format!("cannot restore from {name}"))?;
     let (authority, keys) = (Authority::load(data_dir)?, Keyring::load(data_dir)?);
     let closed = keys.as_ref().map_or_else(Vec::new, |it| restoring::unopened(&saved.state, it));
     let lacks = match (&authority, &keys) {
-        (None, _) => Some("the key of the cluster's authority is not there".to_owned()),
-        (_, None) => Some("the keys of its secrets are not there".to_owned()),
-        _ if !closed.is_empty() => Some(format!("the keys there are too old to open {}", some(&closed))),
+        (None, _) => Some("the CA key is missing".to_owned()),
+        (_, None) => Some("the encryption keys for secrets are missing".to_owned()),
+        _ if !closed.is_empty() => Some(format!("the encryption keys are too old to decrypt {}", some(&closed))),
         _ => None,
     };
     if let Some(why) = lacks.filter(|_| !without_keys) {
@@ -52,12 +51,11 @@ pub(crate) fn restore(RestoreArgs { file, dir, without_keys }: &RestoreArgs) -> 
     }
     authority.papers(&Subject { cluster: cluster.clone(), role: Role::Member(id), since: 0 }, now)?.store(data_dir)?;
     say(&format!(
-        "This is member {id} of cluster `{cluster}` now, and the only one, with what there was at {}: apps {}, \
-         instances {}, nodes {}.\n\
-         - No other member may run any more: empty their data directories, and invite them when this one leads.\n\
-         - Take `id` and `members` out of server.toml, if they are there, and start it: `ekiden server --config FILE`\n\
-         - What was launched since runs on, and is found as before: `ekiden orphan list`\n\
-         - Deployments that were under way are paused: `ekiden deployment list`\n",
+        "This host is now server {id}, the only server of cluster `{cluster}`. Restored the state of {}: apps {}, \
+         instances {}, nodes {}.\n- Stop all other servers and empty their data directories. Join them again once \
+         this server is the leader.\n- Remove `id` and the list of servers from server.toml, if present, then run \
+         `ekiden server --config FILE`\n- Containers launched after the snapshot keep running and stay discoverable: \
+         `ekiden orphan list`\n- Deployments that were in progress are paused: `ekiden deployment list`\n",
         content.head.time,
         content.apps.len(),
         content.n_instances,
@@ -65,29 +63,28 @@ pub(crate) fn restore(RestoreArgs { file, dir, without_keys }: &RestoreArgs) -> 
     ));
     if !is_known {
         say(
-            "- It has another authority: invite each agent again, and tell clients the new fingerprint, `ekiden server ca`\n",
+            "- The cluster has a new CA. Join each agent again, and give clients the new fingerprint: `ekiden server \
+             ca`\n",
         );
     }
     if *without_keys && content.n_secrets > 0 {
-        say("- Secrets may not open any more: set each of them anew, `ekiden secret list`\n");
+        say("- Secrets may no longer be decryptable. Set each one again: `ekiden secret list`\n");
     }
     Ok(())
 }
 
-/// Why it is not done, and how the keys come there.
+/// Returns the error message for missing keys.
 fn missing(data_dir: &Path, why: &str) -> String {
     let dir = data_dir.display();
     format!(
-        "nothing was restored: {why}\n\
-         No snapshot has them. Unpack the newest copy, which is kept apart from the snapshots:\n  \
-         tar -C {dir} -xf ekiden-keys.tar\n\
-         Where a member's data directory is left, such a copy is made of it by\n  \
-         tar -C THAT_DIRECTORY -cf ekiden-keys.tar secret-keys identity/authority.pem\n\
-         If there is none at all, `--without-keys` goes on with new ones"
+        "nothing was restored: {why}\nSnapshots do not contain keys. Unpack your latest backup of the keys:\n  tar \
+         -C {dir} -xf ekiden-keys.tar\nIf a server's data directory survives, you can create that backup from it:\n  \
+         tar -C THAT_DIRECTORY -cf ekiden-keys.tar secret-keys identity/authority.pem\nIf the keys are lost, use \
+         `--without-keys` to restore with new ones"
     )
 }
 
-/// The first of them, and how many more there are.
+/// Formats a list as "first and N more".
 fn some(paths: &[String]) -> String {
     let Some((first, rest)) = paths.split_first() else { return String::new() };
     if rest.is_empty() { first.clone() } else { format!("{first} and {} more", rest.len()) }

@@ -1,4 +1,4 @@
-//! `ekiden server`: a member of the control plane and its HTTP API.
+//! `ekiden server`: runs a control plane server and its HTTP API.
 
 use crate::certificate::Kept;
 use crate::config::{LogConfig, ServerArgs, ServerConfig, Violations};
@@ -23,13 +23,13 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
-/// How long a member that ends may take to hand leadership over.
+/// How long shutdown waits for the leadership transfer.
 const HANDOVER_MAX: Duration = Duration::from_secs(2);
 
-/// So many connections of other members wait to be taken by the API.
+/// Capacity of the queue of connections from other servers to the API.
 const MEMBERS_WAITING_MAX: usize = 64;
 
-/// Checks what was typed.
+/// Validates the arguments and loads the server's identity.
 pub(crate) fn prepare(args: ServerArgs) -> Result<((ServerConfig, Option<Identity>), LogConfig), Violations> {
     let mut args = args.with_file()?;
     if let Some(Subject { cluster, role: Role::Member(id), .. }) = args.data_dir.as_deref().and_then(admission::known) {
@@ -45,10 +45,10 @@ pub(crate) fn prepare(args: ServerArgs) -> Result<((ServerConfig, Option<Identit
     if identity.is_none() && (joined.is_some() || (members.len() > 1 && !is_trusted)) {
         let dir = crate::leftovers::shell_word(&data_dir.to_string_lossy());
         return Err(wrong(format!(
-            "{dir} has no certificate, and this server is one of several\n\
-             On the first server of a new cluster, run: ekiden server init --data-dir {dir} --cluster {cluster} --id {id}\n\
-             For any other server, run this on the first one, then run its output here: ekiden server invite member --id {id}\n\
-             On a trusted network, you can set insecure_network = true on all servers instead"
+            "{dir} has no certificate, and this server is one of several\nOn the first server of a new cluster, run: \
+             ekiden server init --data-dir {dir} --cluster {cluster} --id {id}\nFor any other server, run this on \
+             the first one, then run its output here: ekiden server join-token member --id {id}\nOn a trusted \
+             network, you can set insecure_network = true on all servers instead"
         )));
     }
     enrollment.is_first_start = joined.is_none() && identity::address_of(data_dir).is_none();
@@ -58,7 +58,7 @@ pub(crate) fn prepare(args: ServerArgs) -> Result<((ServerConfig, Option<Identit
         && !others.values().any(|it| is_here(it))
     {
         let why = format!(
-            "the other members cannot reach this one at {}: listen on an address of this machine, here and for `listen`",
+            "other servers cannot reach this one at {}; use a non-loopback address here and in `listen`",
             own.link
         );
         return Err(Violations::one("link_listen", why));
@@ -95,11 +95,11 @@ pub(crate) async fn run(
     let archive = Some(config.member.data_dir.join("history"));
     let (cluster, consul) = (config.member.cluster.clone(), config.consul);
     if let Some(own) = config.member.members.get(&config.member.id) {
-        identity.publish(&own.link).context("cannot keep where this member is reached")?;
+        identity.publish(&own.link).context("cannot store this server's advertised address")?;
     }
     let server = Server::start(config.member, identity, link, &registry)?;
     let scheme = if certificate.is_some() { "https" } else { "http" };
-    tracing::info!(api = format!("{scheme}://{}", config.listen), link = %config.link_listen, "this member serves");
+    tracing::info!(api = format!("{scheme}://{}", config.listen), link = %config.link_listen, "server started");
     if let Some(kept) = kept {
         tokio::spawn(shutdown.clone().run_until_cancelled_owned(kept.keep()));
     }
@@ -118,39 +118,39 @@ pub(crate) async fn run(
         ..api::Config::default()
     };
     if let Some(consul) = consul {
-        let consul = consul_agent::Client::new(&consul).context("cannot ask the Consul of `consul.address`")?;
+        let consul = consul_agent::Client::new(&consul).context("cannot create a Consul client for `consul.address`")?;
         tokio::spawn(shutdown.clone().run_until_cancelled_owned(estate::settle(server.control.clone(), consul)));
     }
     server.serve((http, certificate), config, &registry, shutdown).await
 }
 
-/// By which names the members are reached.
+/// Returns the servers' HTTP addresses.
 fn names(config: &ServerConfig) -> Vec<&str> {
     config.member.members.values().map(|it| it.http.as_str()).collect()
 }
 
-/// Where the first token is written of a cluster whose API more than those on this machine reach: without one it does
-/// nothing for them. Nowhere where that is wanted so.
+/// Returns where to write the initial admin token. One is needed if other hosts can reach the API, unless `insecure` is
+/// set.
 pub(crate) fn first_token(listen: SocketAddr, insecure: bool, data_dir: &Path) -> Option<PathBuf> {
     let is_reached = !listen.ip().is_loopback();
     if is_reached && insecure {
-        tracing::warn!("whoever reaches {listen} may change the cluster, as long as it has no tokens");
+        tracing::warn!("anyone who can reach {listen} can change the cluster until a token is created");
     }
     (is_reached && !insecure).then(|| data_dir.join("admin-token"))
 }
 
-/// A running member of the control plane.
+/// A running control plane server.
 pub(crate) struct Server {
     pub(crate) control: Control,
-    /// They come with requests of their clients.
+    /// Connections on which other servers forward client requests.
     from_members: mpsc::Receiver<FromMember>,
-    /// Ends the member. Not the API: what that has accepted needs the member for its answer.
+    /// Stops the replica. It is separate from the API's token, because in-flight requests need the replica to finish.
     member_shutdown: CancellationToken,
     fatal: oneshot::Receiver<scheduler::replica::Error>,
 }
 
 impl Server {
-    /// Starts the member; the API comes with [`Server::serve`].
+    /// Starts the replica. [`Server::serve`] starts the API.
     pub(crate) fn start(
         config: scheduler::Config,
         identity: Identity,
@@ -163,11 +163,11 @@ impl Server {
         let tell = |err| drop(tell_fatal.send(err));
         let (api, from_members) = mpsc::channel(MEMBERS_WAITING_MAX);
         let control = scheduler::start(config, identity, (link, api), registry, member_shutdown.clone(), tell)
-            .with_context(|| format!("this member cannot start on its data directory {data_dir}"))?;
+            .with_context(|| format!("cannot start the server with data directory {data_dir}"))?;
         Ok(Self { control, from_members, member_shutdown, fatal })
     }
 
-    /// Serves the API until `shutdown`, lets requests under way finish, and ends the member.
+    /// Serves the API until `shutdown`, drains in-flight requests, then stops the replica.
     pub(crate) async fn serve(
         self,
         (listener, certificate): (TcpListener, Option<Certificate>),
@@ -190,27 +190,26 @@ impl Server {
         let port = Port { listener, certificate, members: from_members };
         let serving = api::server::serve(port, service, limits, metrics, shutdown);
         let done = tokio::select! {
-            served = serving => served.context("the API cannot be served any more"),
-            Ok(err) = &mut fatal => Err(anyhow!(err).context("this member must not go on")),
+            served = serving => served.context("the API server failed"),
+            Ok(err) = &mut fatal => Err(anyhow!(err).context("the server stopped on a fatal error")),
         };
         beside.iter().for_each(tokio::task::JoinHandle::abort);
         member_shutdown.cancel();
-        // Leadership is handed over first; nobody waits longer for a member that cannot.
+        // Wait a limited time for the leadership transfer.
         let _ = tokio::time::timeout(HANDOVER_MAX, control.replica().stopped()).await;
         done
     }
 }
 
-/// A registry with the process's own metrics.
+/// Returns a registry with the process metrics.
 pub(crate) fn registry() -> anyhow::Result<Registry> {
     let registry = Registry::new();
     registry.register(Box::new(ProcessCollector::for_self())).context("cannot register the process's metrics")?;
     Ok(registry)
 }
 
-/// Listens on an address.
 pub(crate) async fn listen(address: SocketAddr) -> anyhow::Result<TcpListener> {
     TcpListener::bind(address)
         .await
-        .with_context(|| format!("cannot listen on {address}; if something else listens there, choose another address"))
+        .with_context(|| format!("cannot listen on {address}; if it is in use, choose another address"))
 }

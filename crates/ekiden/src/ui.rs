@@ -1,6 +1,6 @@
-//! The web UI, as `make ui` built it before this program was.
+//! The embedded web UI, built by `make ui`.
 
 use api::transport::ui::Asset;
 
-/// Its files; none where it was not built.
+/// Empty if the UI was not built.
 pub(crate) const ASSETS: &[Asset] = include!(concat!(env!("OUT_DIR"), "/ui.rs"));

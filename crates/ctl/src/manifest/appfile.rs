@@ -1,19 +1,19 @@
-//! App files: what users write of their apps, in YAML or JSON, and Marathon's definitions that it stands for.
+//! App files: parses YAML or JSON app files into Marathon app definitions.
 //!
-//! | read | to learn |
+//! | Module | Purpose |
 //! |---|---|
-//! | `tree` | how a text becomes a tree in which everything knows its place |
-//! | `document` | which forms a file has, its defaults and environments |
-//! | `expand` | what each short form stands for |
-//! | `ports` | which ports get a warning because they are not published |
-//! | `release` | which job `release` stands for |
-//! | `shorten` | how a definition is said in short forms |
-//! | `names` | every name that a file knows |
-//! | `units` | amounts, times and shares |
-//! | `fault` | how what is wrong is shown |
-//! | `schema` | what editors are told |
+//! | `tree` | parses text into a tree with source positions |
+//! | `document` | file layouts, defaults and environments |
+//! | `expand` | expands short forms |
+//! | `ports` | warns about unpublished ports |
+//! | `release` | generates the job for `release` |
+//! | `shorten` | converts a definition to short forms |
+//! | `names` | lists and describes the keys |
+//! | `units` | sizes, durations and percentages |
+//! | `diagnostic` | formats errors |
+//! | `schema` | the JSON Schema for editors |
 //!
-//! All of it is a function of the text: no file is opened and nobody is asked.
+//! This module does no I/O.
 
 mod document;
 mod expand;
@@ -37,10 +37,7 @@ pub(crate) use tree::{Data, Field, Node, Place, parse};
 use serde_json::Value;
 use wire::definition;
 
-/// Reads the apps of a file.
-///
-/// # Errors
-/// Everything that is wrong with it, and whether it can be gone on without: then there are apps beside.
+/// Parses the apps in a file. Returns them with all diagnostics, some of which may be ignorable.
 pub(crate) fn read(text: &str, wish: &Wish) -> (Vec<App>, Vec<Fault>) {
     let mut faults = Vec::new();
     match tree::parse(text) {
@@ -49,10 +46,11 @@ pub(crate) fn read(text: &str, wish: &Wish) -> (Vec<App>, Vec<Fault>) {
     }
 }
 
-/// The definition of a job that runs a command once, with all that an app has as a server printed it.
+/// Returns the definition of a job that runs `command` once, based on an app as the API returns it.
 ///
 /// # Errors
-/// What is wrong with the command.
+///
+/// Fails if the command is invalid.
 pub(crate) fn once(app: &Value, command: &[String]) -> Result<Value, String> {
     let mut faults = Vec::new();
     let mut app = Node::of(Place::default(), app);
@@ -65,7 +63,7 @@ pub(crate) fn once(app: &Value, command: &[String]) -> Result<Value, String> {
     faults.first().map_or_else(|| Ok(job.to_json()), |it| Err(it.what.clone()))
 }
 
-/// What a server would say of an app, by the same rules, as far as that hangs on nothing but the definition.
+/// Runs the server's validation rules that depend only on the definition.
 pub(crate) fn check(app: &App) -> Vec<Fault> {
     let Value::Object(definition) = app.definition.to_json() else { return Vec::new() };
     match definition::check(&definition) {
@@ -80,7 +78,7 @@ pub(crate) fn check(app: &App) -> Vec<Fault> {
 }
 
 impl App {
-    /// What a server says of a place in the definition, said of the place in the file.
+    /// Maps a server error at a definition path to its position in the file.
     pub(crate) fn fault(&self, path: &str, error: &str) -> Fault {
         let at = self.definition.place_of(path);
         let error = in_words(error);
@@ -92,18 +90,18 @@ impl App {
     }
 }
 
-/// Marathon's codes for wrong types, as people say it.
+/// Translates Marathon's type error codes into readable messages.
 fn in_words(error: &str) -> String {
     match error {
-        "error.expected.jsstring" => "a text is expected",
-        "error.expected.jsnumber" => "a number is expected",
-        "error.expected.int" => "a whole number is expected",
-        "error.expected.jsboolean" => "true or false is expected",
-        "error.expected.jsobject" => "a map is expected",
-        "error.expected.jsarray" => "a list is expected",
-        "error.path.missing" => "it is missing",
+        "error.expected.jsstring" => "expected a string",
+        "error.expected.jsnumber" => "expected a number",
+        "error.expected.int" => "expected an integer",
+        "error.expected.jsboolean" => "expected true or false",
+        "error.expected.jsobject" => "expected a map",
+        "error.expected.jsarray" => "expected a list",
+        "error.path.missing" => "is required",
         it if it.starts_with("Health check port indices") => {
-            "there is no such port: name one, as in `ports: { http: 8080 }`"
+            "no such port; define one, as in `ports: { http: 8080 }`"
         }
         other => other,
     }

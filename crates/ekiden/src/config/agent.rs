@@ -1,4 +1,4 @@
-//! A machine's agent, as typed and as meant. What its keys mean is [`agent`]'s to say.
+//! Agent configuration. The [`agent`] crate defines what the keys mean.
 
 use super::range;
 use super::{LogConfig, LogFormat, Violations, address, read};
@@ -6,45 +6,45 @@ use clap::ValueEnum;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-/// A machine's agent, as typed. The file has more settings than there are flags.
+/// The agent's flags. The configuration file has additional settings.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub(crate) struct AgentArgs {
-    /// The file with all settings; flags and environment win over it
+    /// The configuration file; flags and environment variables override it
     #[arg(short, long, env = "EKIDEN_CONFIG", value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
-    /// The node's name [default: the machine's host name]
+    /// The node name [default: the host name]
     #[arg(long, env = "EKIDEN_NAME", value_name = "NAME")]
     pub(crate) name: Option<String>,
-    /// Host under which others reach the node's ports [default: its address towards the first server]
+    /// The address at which others reach this node's ports [default: the local address used to reach the first server]
     #[arg(long, env = "EKIDEN_ADDRESS", value_name = "HOST")]
     pub(crate) address: Option<String>,
-    /// Where a member's link is reached, once for each or separated by commas
+    /// A server's RPC address; repeatable or comma-separated
     #[arg(long = "server", env = "EKIDEN_SERVERS", value_delimiter = ',', value_name = "HOST:PORT")]
     pub(crate) servers: Option<Vec<String>>,
-    /// Where the agent keeps its files [default: /var/lib/ekiden/agent]
+    /// The agent's data directory [default: /var/lib/ekiden/agent]
     #[arg(long, env = "EKIDEN_DATA_DIR", value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
-    /// Where `GET /metrics` is served [default: nowhere]
+    /// Serve `GET /metrics` on this address [default: disabled]
     #[arg(long, env = "EKIDEN_LISTEN", value_name = "IP:PORT")]
     pub(crate) listen: Option<String>,
-    /// The node's own Consul agent, such as http://127.0.0.1:8500 [default: none]
+    /// The local Consul agent, such as http://127.0.0.1:8500 [default: none]
     #[arg(long, env = "EKIDEN_CONSUL", value_name = "URL")]
     pub(crate) consul: Option<String>,
-    /// The host ports that instances get, where an app leaves the choice [default: 31000-32000]
+    /// The range of dynamically assigned host ports [default: 31000-32000]
     #[arg(long, env = "EKIDEN_PORTS", value_name = "FIRST-LAST")]
     pub(crate) ports: Option<String>,
-    /// What is logged, as `info,agent=debug`
+    /// The log filter, such as `info,agent=debug`
     #[arg(long, env = "EKIDEN_LOG", value_name = "FILTER")]
     pub(crate) log: Option<String>,
-    /// The form of log lines
+    /// The log format
     #[arg(long, env = "EKIDEN_LOG_FORMAT", value_enum)]
     pub(crate) log_format: Option<LogFormat>,
 }
 
-/// A machine's agent, as meant.
+/// The validated agent configuration.
 #[derive(Debug)]
 pub(crate) struct AgentConfig {
-    /// Where `GET /metrics` is served, if anywhere.
+    /// The metrics address, if enabled.
     pub(crate) listen: Option<SocketAddr>,
     pub(crate) agent: agent::Config,
 }
@@ -56,7 +56,7 @@ impl AgentArgs {
         let wrong = &mut violations;
         let in_file = file.log_format.as_deref().map(|it| {
             LogFormat::from_str(it, false).unwrap_or_else(|_| {
-                wrong.add("log_format", format!("`{it}` is neither `text` nor `json`"));
+                wrong.add("log_format", format!("expected `text` or `json`, got `{it}`"));
                 LogFormat::default()
             })
         });
@@ -85,7 +85,7 @@ mod tests {
     const DOCUMENTED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy/config/agent.toml");
 
     #[test]
-    fn the_documented_file_is_loaded_and_what_is_typed_wins() {
+    fn loads_example_file_and_flags_override_it() {
         let args = AgentArgs {
             config: Some(DOCUMENTED.into()),
             name: Some("vm-7".to_owned()),
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn an_agent_without_a_server_says_what_is_missing() {
+    fn requires_at_least_one_server() {
         let err = AgentArgs::default().check().unwrap_err().to_string();
         assert!(err.contains("servers: name at least one member"), "{err}");
     }

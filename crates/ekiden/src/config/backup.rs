@@ -1,4 +1,4 @@
-//! When a member saves the cluster by itself, and where.
+//! Configuration of scheduled backups.
 
 use super::{Violations, duration};
 use api::shared::backups::Schedule;
@@ -9,7 +9,7 @@ use std::time::Duration;
 /// Each backup reads the whole state.
 const EVERY_MIN: Duration = Duration::from_secs(10);
 
-/// When this member saves the cluster, as typed.
+/// The `[backup]` section.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct BackupArgs {
@@ -31,7 +31,7 @@ impl BackupArgs {
             violations.add("backup.every", format!("must be at least {EVERY_MIN:?}"));
         }
         if self.directory.as_ref().map_or(self.store.is_none(), |it| !it.is_absolute()) {
-            violations.add("backup.directory", "name a directory by its whole path, such as /var/backups/ekiden");
+            violations.add("backup.directory", "must be an absolute path, such as /var/backups/ekiden");
         }
         let keep = self.keep.unwrap_or(48);
         if keep == 0 {
@@ -39,15 +39,15 @@ impl BackupArgs {
         }
         let then = self.then.unwrap_or_default();
         if self.directory.is_none() && !then.is_empty() {
-            violations.add("backup.then", "is run with each file of `directory`, and none is given");
+            violations.add("backup.then", "requires `directory`, because it runs on each file written there");
         }
         let Self { store, endpoint, region, access_key_id, secret_access_key_file, .. } = self;
         if store.as_ref().is_some_and(|it| !store::is_bucket(it)) {
-            violations.add("backup.store", "must be s3://bucket/prefix; a directory is named by `directory`");
+            violations.add("backup.store", "must be s3://bucket/prefix; use `directory` for a local path");
         }
         let args = store::Args { store, endpoint, region, access_key_id, secret_access_key_file };
         if args.store.is_none() && args != store::Args::default() {
-            violations.add("backup.store", "is missing: what else is said of a bucket belongs to one");
+            violations.add("backup.store", "is required when other bucket settings are set");
         }
         let bucket = args.store.is_some().then(|| args.check("")).transpose().unwrap_or_else(|(key, why)| {
             violations.add(&format!("backup.{key}"), why);
@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_place_is_enough_and_what_is_wrong_is_said() {
+    fn needs_only_a_destination_and_reports_errors() {
         let check = |text: &str| {
             let mut violations = Violations::default();
             let schedule = toml::from_str::<BackupArgs>(text).unwrap().check(&mut violations);

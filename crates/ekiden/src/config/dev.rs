@@ -1,4 +1,4 @@
-//! Everything in one process, as typed and as meant.
+//! Configuration of `ekiden dev`.
 
 use super::server::{callbacks, hosts};
 use super::{LogConfig, LogFormat, SettingsArgs, Violations, address, range};
@@ -7,32 +7,32 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-/// Everything in one process, as typed.
+/// The flags of `ekiden dev`.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct DevArgs {
-    /// Where the HTTP API is served
+    /// The listen address of the HTTP API
     #[arg(long, env = "EKIDEN_LISTEN", default_value = "127.0.0.1:8080", value_name = "IP:PORT")]
     pub(crate) listen: String,
     /// Keep apps and volumes in this directory across restarts [default: a new temporary directory]
     #[arg(long, env = "EKIDEN_DATA_DIR", value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
-    /// The Consul agent that healthy instances are registered with, such as http://127.0.0.1:8500
+    /// Register healthy instances with this Consul agent, such as http://127.0.0.1:8500
     #[arg(long, env = "EKIDEN_CONSUL", value_name = "URL")]
     pub(crate) consul: Option<String>,
-    /// The Docker engine [default: unix:///var/run/docker.sock]
+    /// The Docker daemon [default: unix:///var/run/docker.sock]
     #[arg(long, env = "DOCKER_HOST", value_name = "URL")]
     pub(crate) docker: Option<String>,
-    /// The host ports that instances get, where an app leaves the choice [default: 31000-32000]
+    /// The range of dynamically assigned host ports [default: 31000-32000]
     #[arg(long, env = "EKIDEN_PORTS", value_name = "FIRST-LAST")]
     pub(crate) ports: Option<String>,
-    /// A directory below which apps may mount host volumes, once for each or separated by commas
+    /// Allow host volumes under this directory; repeatable or comma-separated
     #[arg(long = "volumes-allowed", env = "EKIDEN_VOLUMES_ALLOWED", value_delimiter = ',', value_name = "DIR")]
     pub(crate) volumes_allowed: Vec<PathBuf>,
-    /// A Docker volume driver that apps may use, once for each or separated by commas
+    /// Allow this Docker volume driver; repeatable or comma-separated
     #[arg(long = "volume-driver", env = "EKIDEN_VOLUME_DRIVERS", value_delimiter = ',', value_name = "NAME")]
     pub(crate) volume_drivers: Vec<String>,
-    /// An option of Docker that apps may have, as cap-add or cap-add=NET_ADMIN, once for each or separated by commas
-    /// [default: log-driver,log-opt,network=host]
+    /// Allow this Docker parameter, such as cap-add or cap-add=NET_ADMIN; repeatable or comma-separated [default:
+    /// log-driver,log-opt,network=host]
     #[arg(
         long = "parameters-allowed",
         env = "EKIDEN_PARAMETERS_ALLOWED",
@@ -40,52 +40,51 @@ pub(crate) struct DevArgs {
         value_name = "OPTION"
     )]
     pub(crate) parameters_allowed: Option<Vec<String>>,
-    /// An attribute of the node that constraints and roles may name, once for each or separated by commas
+    /// Set a node attribute for constraints and roles; repeatable or comma-separated
     #[arg(long = "attribute", env = "EKIDEN_ATTRIBUTES", value_delimiter = ',', value_name = "NAME=VALUE")]
     pub(crate) attributes: Vec<String>,
-    /// Files are fetched for apps before they start
+    /// Allow apps to fetch files before they start
     #[arg(long, env = "EKIDEN_FETCH", num_args = 0..=1, default_missing_value = "true", default_value = "false", value_name = "BOOL")]
     pub(crate) fetch: bool,
-    /// Only addresses that begin so are fetched, once for each or separated by commas [default: any]
+    /// Only fetch URIs with this prefix; repeatable or comma-separated [default: any]
     #[arg(long = "fetch-uri", env = "EKIDEN_FETCH_URIS", value_delimiter = ',', value_name = "PREFIX")]
     pub(crate) fetch_uris: Vec<String>,
-    /// A directory of this machine whose files may be fetched, once for each or separated by commas
+    /// Allow fetching files from this local directory; repeatable or comma-separated
     #[arg(long = "fetch-files", env = "EKIDEN_FETCH_FILES", value_delimiter = ',', value_name = "DIR")]
     pub(crate) fetch_files: Vec<PathBuf>,
-    /// Which addresses files are fetched from: public, private or any [default: public]
+    /// The networks that files may be fetched from: public, private or any [default: public]
     #[arg(long, env = "EKIDEN_FETCH_REACH", value_name = "REACH")]
     pub(crate) fetch_reach: Option<String>,
-    /// What counts for the whole cluster
+    /// Cluster-wide settings
     #[command(flatten)]
     pub(crate) settings: SettingsArgs,
-    /// A place that events may be posted to on request, once for each or separated by commas
+    /// Allow event subscriptions to post to this address; repeatable or comma-separated
     #[arg(long = "event-callback", env = "EKIDEN_EVENT_CALLBACKS", value_delimiter = ',', value_name = "HOST:PORT")]
     pub(crate) event_callbacks: Option<Vec<String>>,
-    /// A name under which the API is called, beside those it has by itself, once for each or separated by commas
+    /// An additional host name that the API accepts; repeatable or comma-separated
     #[arg(long = "host", env = "EKIDEN_HOSTS", value_delimiter = ',', value_name = "NAME")]
     pub(crate) hosts: Option<Vec<String>>,
-    /// Let whoever reaches --listen change the cluster, also where that is more than this machine
+    /// Let anyone who can reach --listen change the cluster, even from other hosts
     #[arg(long, env = "EKIDEN_INSECURE", num_args = 0..=1, default_missing_value = "true", default_value = "false", value_name = "BOOL")]
     pub(crate) insecure: bool,
-    /// What is logged, as `info,scheduler=debug`
+    /// The log filter, such as `info,scheduler=debug`
     #[arg(long, env = "EKIDEN_LOG", value_name = "FILTER")]
     pub(crate) log: Option<String>,
-    /// The form of log lines
+    /// The log format
     #[arg(long, env = "EKIDEN_LOG_FORMAT", value_enum)]
     pub(crate) log_format: Option<LogFormat>,
 }
 
-/// Everything in one process, as meant.
+/// The validated configuration of `ekiden dev`.
 #[derive(Clone, Debug)]
 pub(crate) struct DevConfig {
     pub(crate) listen: SocketAddr,
-    /// Absent: a new temporary directory.
+    /// Defaults to a new temporary directory.
     pub(crate) data_dir: Option<PathBuf>,
     pub(crate) consul: Option<String>,
-    /// Absent: the local one, where it usually is.
+    /// Defaults to the standard local socket.
     pub(crate) docker: Option<String>,
     pub(crate) ports: PortArgs,
-    /// What apps may take from this machine.
     pub(crate) allowed: Allowed,
     pub(crate) settings: scheduler::Settings,
     pub(crate) event_callbacks: Vec<String>,
@@ -93,7 +92,7 @@ pub(crate) struct DevConfig {
     pub(crate) insecure: bool,
 }
 
-/// What apps may take from this machine, in the words of `agent.toml`.
+/// The host resources that apps may use, as in `agent.toml`.
 #[derive(Clone, Debug)]
 pub(crate) struct Allowed {
     pub(crate) volumes: Vec<PathBuf>,
@@ -108,7 +107,7 @@ impl DevArgs {
         let mut violations = Violations::default();
         let listen = address("listen", &self.listen, &mut violations);
         if let Some(consul) = self.consul.as_ref().filter(|it| !it.starts_with("http://")) {
-            violations.add("consul", format!("`{consul}` is no URL of a Consul agent: write http://127.0.0.1:8500"));
+            violations.add("consul", format!("`{consul}` is not a Consul agent URL; expected one such as http://127.0.0.1:8500"));
         }
         let ports = self.ports.map(|it| range("ports", &it, &mut violations)).unwrap_or_default();
         let log = LogConfig::check(self.log.as_deref(), self.log_format, &mut violations);
@@ -119,12 +118,12 @@ impl DevArgs {
         for typed in &self.attributes {
             match typed.split_once('=') {
                 Some((name, value)) if !name.is_empty() => drop(attributes.insert(name.to_owned(), value.to_owned())),
-                _ => violations.add("attribute", format!("`{typed}` is no attribute: write rack=r1")),
+                _ => violations.add("attribute", format!("`{typed}` is not an attribute; use NAME=VALUE, such as rack=r1")),
             }
         }
         let asks_to_fetch = !self.fetch_uris.is_empty() || !self.fetch_files.is_empty() || self.fetch_reach.is_some();
         let fetch = FetchArgs {
-            // Who says what may be fetched wants it fetched.
+            // Any fetch option implies `--fetch`.
             enabled: self.fetch || asks_to_fetch,
             uris: self.fetch_uris,
             files: self.fetch_files,
@@ -140,7 +139,7 @@ impl DevArgs {
         };
         let settings = self.settings.check(&mut violations);
         let (data_dir, consul, insecure) = (self.data_dir, self.consul, self.insecure);
-        // What is wrong with what the agent is told is said before anything starts.
+        // Report errors in the agent's settings before anything starts.
         let agent = agent::Args { servers: vec!["127.0.0.1:1".to_owned()], ..allowed.clone().into_agent() };
         if let Err(agent::ConfigError::Bad { key, problem }) = agent.check() {
             violations.add(&key, problem);
@@ -152,7 +151,7 @@ impl DevArgs {
 }
 
 impl Allowed {
-    /// What the agent is told of it.
+    /// Converts to agent settings.
     pub(crate) fn into_agent(self) -> agent::Args {
         agent::Args {
             volumes_allowed: self.volumes,
@@ -182,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn what_apps_may_take_is_said_by_flags() {
+    fn flags_set_host_permissions() {
         let config = checked(
             "--volumes-allowed /srv/a,/srv/b --volume-driver rexray --parameters-allowed cap-add=NET_ADMIN,privileged \
              --attribute role=slave_public --fetch-files /srv/files --fetch-reach private --role slave_public \
@@ -204,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_allowed_is_said_before_anything_starts() {
+    fn rejects_invalid_flags_before_startup() {
         for (flags, key) in [
             ("--volumes-allowed srv", "volumes_allowed"),
             ("--parameters-allowed volume", "parameters_allowed"),
@@ -219,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn a_range_of_ports_has_two_ends_in_order() {
+    fn parses_port_ranges() {
         for (typed, expect) in [
             ("31000-32000", Some((31_000, 32_000))),
             ("80-80", Some((80, 80))),

@@ -1,4 +1,4 @@
-//! By which identity provider people log in, as typed.
+//! Configuration of OIDC single sign-on.
 
 use super::{Violations, duration};
 use api::login::{DeviceClient, Grant, Login};
@@ -7,10 +7,10 @@ use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// A login that lasts longer is one that nobody remembers: machines have tokens.
+/// Longer sessions get forgotten. Automation should use tokens.
 const LASTS_MAX: Duration = Duration::from_hours(30 * 24);
 
-/// By which identity provider people log in, as typed.
+/// The `[oidc]` section.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct LoginArgs {
@@ -28,7 +28,7 @@ pub(crate) struct LoginArgs {
     pub(crate) groups: Vec<GroupArg>,
 }
 
-/// What a group may do, as typed.
+/// The role granted to a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct GroupArg {
@@ -45,13 +45,13 @@ impl LoginArgs {
         let uri = self.issuer.parse::<Uri>().ok();
         let host = uri.as_ref().and_then(Uri::host).unwrap_or_default();
         let is_here = matches!(host, "localhost" | "127.0.0.1" | "[::1]");
-        // What says who somebody is can be changed by who stands between.
+        // Without TLS, a man in the middle could forge identities.
         if host.is_empty() || !(self.issuer.starts_with("https://") || self.issuer.starts_with("http://") && is_here) {
-            let why = format!("`{}` is no issuer: write https://id.example, as the provider calls itself", self.issuer);
+            let why = format!("`{}` is not a valid issuer; use the provider's issuer URL, such as https://id.example", self.issuer);
             violations.add("login.issuer", why);
         }
         if self.client_id.is_empty() {
-            violations.add("login.client_id", "say as what the provider knows this cluster");
+            violations.add("login.client_id", "is required; use this cluster's client ID at the provider");
         }
         let client_secret = read_secret("login.client_secret_file", self.client_secret_file.as_deref(), violations);
         let device_secret_file = self.device_client_secret_file.as_deref();
@@ -65,10 +65,10 @@ impl LoginArgs {
         }
         let lasts = duration("login.lasts", self.lasts.as_deref().unwrap_or("12h"), violations);
         if lasts < Duration::from_mins(1) || lasts > LASTS_MAX && lasts != Duration::MAX {
-            violations.add("login.lasts", "must be at least 1m, and at most 720h");
+            violations.add("login.lasts", "must be between 1m and 720h");
         }
         if self.groups.is_empty() {
-            violations.add("login.groups", "say which group may do what, or whoever logs in may do nothing");
+            violations.add("login.groups", "must grant a role to at least one group, or users who log in have no permissions");
         }
         let mut groups = Vec::new();
         for it in &self.groups {
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn little_is_needed() {
+    fn minimal_config_uses_defaults() {
         let bare =
             "issuer = \"https://id.example/pay\"\nclient_id = \"ekiden\"\n[[groups]]\ngroup = \"*\"\nrole = \"viewer\"";
         let login = checked(bare).unwrap();
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_that_is_wrong_is_said_at_once() {
+    fn reports_all_errors_at_once() {
         let typed = "issuer = \"http://id.example\"\nclient_secret_file = \"/nowhere\"\nlasts = \"1s\"\n\
                      [[groups]]\ngroup = \"sre\"\nrole = \"root\"";
         let said = checked(typed).unwrap_err();

@@ -1,4 +1,4 @@
-//! A member of the control plane, as typed and as meant.
+//! Server configuration.
 
 use super::{
     BackupArgs, LogConfig, LogFormat, LoginArgs, SettingsArgs, Tls, TlsArgs, Violations, address, duration, reachable,
@@ -16,96 +16,97 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
-/// Elections take 8 to 14 ticks; shorter ticks elect on every hiccup of a disk, longer ones leave a cluster without a
-/// leader for too long.
+/// An election takes 8 to 14 ticks. Shorter ticks trigger elections on brief disk stalls, and longer ones leave the
+/// cluster without a leader for too long.
 const TICK_MS: std::ops::RangeInclusive<u64> = 10..=1000;
 
-/// Fewer entries would make snapshots all the time.
+/// A lower threshold would cause constant snapshotting.
 const SNAPSHOT_EVERY_MIN: u64 = 100;
 
-/// An agent's session may be cut and dialled anew in this time without its node being given up.
+/// Gives an agent time to reconnect before its node is marked lost.
 const NODE_LOSS_AFTER_MIN: Duration = Duration::from_secs(2);
 
-/// A member of the control plane, as typed.
+/// The server's flags and configuration file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct ServerArgs {
-    /// The file with the settings below; flags and environment win over it
+    /// The configuration file; flags and environment variables override it
     #[arg(short, long, env = "EKIDEN_CONFIG", value_name = "FILE")]
     #[serde(skip)]
     pub(crate) config: Option<PathBuf>,
-    /// Where the log and the snapshots are kept
+    /// The directory for the Raft log and snapshots
     #[arg(long, env = "EKIDEN_DATA_DIR", value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
-    /// Where the HTTP API is served [default: 127.0.0.1:8080]
+    /// The listen address of the HTTP API [default: 127.0.0.1:8080]
     #[arg(long, env = "EKIDEN_LISTEN", value_name = "IP:PORT")]
     pub(crate) listen: Option<String>,
-    /// Where members and agents connect [default: 127.0.0.1:4800]
+    /// The RPC listen address for servers and agents [default: 127.0.0.1:4800]
     #[arg(long, env = "EKIDEN_LINK_LISTEN", value_name = "IP:PORT")]
     pub(crate) link_listen: Option<String>,
-    /// Host under which this member is reached [default: the host of --listen]
+    /// The host at which others reach this server [default: the host of --listen]
     #[arg(long, env = "EKIDEN_ADVERTISE", value_name = "HOST")]
     pub(crate) advertise: Option<String>,
-    /// The cluster's name: members of another one are refused [default: as founded or joined]
+    /// The cluster name; servers of other clusters are rejected [default: set by init or join]
     #[arg(long, env = "EKIDEN_CLUSTER", value_name = "NAME")]
     pub(crate) cluster: Option<String>,
-    /// Which of the members this is [default: as founded or joined]
+    /// This server's ID [default: set by init or join]
     #[arg(long, env = "EKIDEN_ID", value_name = "N")]
     pub(crate) id: Option<u64>,
-    /// A member of those who found a cluster together, once for each: its id, where its link and where its API is reached
+    /// An initial server of the cluster, with its ID, RPC address and HTTP address; repeatable
     #[arg(long = "member", env = "EKIDEN_MEMBERS", value_delimiter = ';', value_name = "N=LINK,HTTP")]
     pub(crate) members: Option<Vec<MemberArg>>,
-    /// A snapshot of the state is made after so many log entries [default: 10000]
+    /// Take a snapshot after this many log entries [default: 10000]
     #[arg(long, env = "EKIDEN_SNAPSHOT_EVERY", value_name = "N")]
     pub(crate) snapshot_every: Option<u64>,
-    /// Write nothing that the version before cannot read, also once all members have this one; one that says so is enough [default: false]
+    /// Keep writing formats that the previous version can read, even after all servers are upgraded; setting it on one
+    /// server is enough [default: false]
     #[arg(long, env = "EKIDEN_HOLD_FORMATS", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
     pub(crate) hold_formats: Option<bool>,
-    /// The length of a tick in milliseconds; an election takes 8 to 14 of them [default: 100]
+    /// The Raft tick in milliseconds; an election takes 8 to 14 ticks [default: 100]
     #[arg(long, env = "EKIDEN_TICK_MS", value_name = "MS")]
     pub(crate) tick_ms: Option<u64>,
-    /// A node whose agent is silent for so long is given up [default: 4s]
+    /// Mark a node lost after this long without a heartbeat [default: 4s]
     #[arg(long, env = "EKIDEN_NODE_LOSS_AFTER", value_name = "TIME")]
     pub(crate) node_loss_after: Option<String>,
-    /// What counts for the whole cluster
+    /// Cluster-wide settings
     #[command(flatten)]
     pub(crate) settings: SettingsArgs,
-    /// A place that events may be posted to on request, once for each or separated by commas [default: none]
+    /// Allow event subscriptions to post to this address; repeatable or comma-separated [default: none]
     #[arg(long = "event-callback", env = "EKIDEN_EVENT_CALLBACKS", value_delimiter = ',', value_name = "HOST:PORT")]
     pub(crate) event_callbacks: Option<Vec<String>>,
-    /// A name under which the API is called, beside those it has by itself, once for each or separated by commas [default: none]
+    /// An additional host name that the API accepts; repeatable or comma-separated [default: none]
     #[arg(long = "host", env = "EKIDEN_HOSTS", value_delimiter = ',', value_name = "NAME")]
     pub(crate) hosts: Option<Vec<String>>,
-    /// Let whoever reaches the API change the cluster, also where that is more than this machine [default: false]
+    /// Let anyone who can reach the API change the cluster, even from other hosts [default: false]
     #[arg(long, env = "EKIDEN_INSECURE", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
     pub(crate) insecure: Option<bool>,
     /// Trust the network: enroll servers and agents without a join token, and imply --insecure [default: false]
     #[arg(long, env = "EKIDEN_INSECURE_NETWORK", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
     pub(crate) insecure_network: Option<bool>,
-    /// What the API shows its clients
+    /// TLS settings of the API
     #[command(flatten)]
     pub(crate) tls: TlsArgs,
-    /// Where deployments are marked in charts; in the file alone.
+    /// Grafana annotations for deployments. File only.
     #[arg(skip)]
     pub(crate) grafana: Option<GrafanaArgs>,
-    /// By which identity provider people log in; in the file alone.
+    /// OIDC single sign-on. File only.
     #[arg(skip)]
     pub(crate) login: Option<Box<LoginArgs>>,
-    /// When this member saves the cluster, and where; in the file alone.
+    /// Scheduled backups. File only.
     #[arg(skip)]
     pub(crate) backup: Option<BackupArgs>,
-    /// The machine's own Consul agent, by which a leader deletes what lost nodes left; in the file alone.
+    /// The local Consul agent, which the leader uses to deregister the services of lost nodes. File only.
     #[arg(skip)]
     pub(crate) consul: Option<ConsulArgs>,
-    /// What is logged, as `info,scheduler=debug`
+    /// The log filter, such as `info,scheduler=debug`
     #[arg(long, env = "EKIDEN_LOG", value_name = "FILTER")]
     pub(crate) log: Option<String>,
-    /// The form of log lines
+    /// The log format
     #[arg(long, env = "EKIDEN_LOG_FORMAT", value_enum)]
     pub(crate) log_format: Option<LogFormat>,
 }
 
-/// Where Grafana is, as typed.
+/// The `[grafana]` section.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct GrafanaArgs {
@@ -120,7 +121,7 @@ impl GrafanaArgs {
             matches!(it.scheme_str(), Some("http" | "https")) && it.host().is_some_and(|it| !it.is_empty())
         });
         if !is_url {
-            violations.add("grafana.url", format!("`{}` is no URL: write http://grafana.example:3000", self.url));
+            violations.add("grafana.url", format!("`{}` is not a valid URL; expected one such as http://grafana.example:3000", self.url));
         }
         let token = self.token_file.and_then(|file| match std::fs::read_to_string(&file) {
             Ok(token) => Some(token.trim().to_owned()),
@@ -133,7 +134,7 @@ impl GrafanaArgs {
     }
 }
 
-/// A member, as typed: `1=10.0.0.1:4800,10.0.0.1:8080`.
+/// An initial server: `1=10.0.0.1:4800,10.0.0.1:8080`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct MemberArg {
@@ -148,37 +149,34 @@ impl FromStr for MemberArg {
     fn from_str(typed: &str) -> Result<Self, String> {
         let parts = typed.split_once('=').and_then(|(id, rest)| Some((id.trim().parse().ok()?, rest.split_once(',')?)));
         let (id, (link, http)) =
-            parts.ok_or_else(|| format!("`{typed}` is no member: write 1=10.0.0.1:4800,10.0.0.1:8080"))?;
+            parts.ok_or_else(|| format!("`{typed}` is not a valid server; use ID=RPC,HTTP, such as 1=10.0.0.1:4800,10.0.0.1:8080"))?;
         Ok(Self { id, link: link.trim().to_owned(), http: http.trim().to_owned() })
     }
 }
 
-/// A member of the control plane, as meant.
+/// The validated server configuration.
 #[derive(Clone, Debug)]
 pub(crate) struct ServerConfig {
     pub(crate) listen: SocketAddr,
     pub(crate) link_listen: SocketAddr,
     pub(crate) member: scheduler::Config,
-    /// Where events may be posted to.
+    /// The addresses that event subscriptions may post to.
     pub(crate) event_callbacks: Vec<String>,
-    /// By which names the API is called, beside where members are reached.
+    /// Host names that the API accepts in addition to the servers' addresses.
     pub(crate) hosts: Vec<String>,
-    /// Where deployments are marked.
     pub(crate) grafana: Option<Grafana>,
-    /// By which identity provider people log in.
+    /// OIDC single sign-on.
     pub(crate) login: Option<Login>,
-    /// When this member saves the cluster.
     pub(crate) backup: Option<Schedule>,
-    /// By which Consul what lost nodes left is deleted.
+    /// Used to deregister the services of lost nodes.
     pub(crate) consul: Option<consul_agent::Config>,
-    /// What the API shows its clients.
     pub(crate) tls: Tls,
-    /// Strangers who reach the API may do everything.
+    /// Grants unauthenticated clients full access to the API.
     pub(crate) insecure: bool,
 }
 
 impl ServerArgs {
-    /// These, and what the file says where these are absent.
+    /// Fills unset fields from the configuration file.
     pub(crate) fn with_file(self) -> Result<Self, Violations> {
         let file = self.config.as_deref().map(read::<Self>).transpose()?.unwrap_or_default();
         Ok(Self {
@@ -216,13 +214,13 @@ impl ServerArgs {
         let link_listen = address("link_listen", self.link_listen.as_deref().unwrap_or("127.0.0.1:4800"), wrong);
         let data_dir = self.data_dir.unwrap_or_default();
         if data_dir.as_os_str().is_empty() {
-            wrong.add("data_dir", "say where the log and the snapshots are to be kept");
+            wrong.add("data_dir", "is required; set the directory for the Raft log and snapshots");
         }
         let id = self.id.unwrap_or(1);
         let members = match self.members {
             Some(members) => {
                 if self.advertise.is_some() {
-                    wrong.add("advertise", "the list of members says where this one is reached: leave this out");
+                    wrong.add("advertise", "cannot be combined with a list of servers, which already has this server's address");
                 }
                 listed(id, members, wrong)
             }
@@ -230,11 +228,11 @@ impl ServerArgs {
         };
         let tick_ms = self.tick_ms.unwrap_or(100);
         if !TICK_MS.contains(&tick_ms) {
-            wrong.add("tick_ms", format!("is {tick_ms}, and must be {} to {}", TICK_MS.start(), TICK_MS.end()));
+            wrong.add("tick_ms", format!("must be between {} and {}, got {tick_ms}", TICK_MS.start(), TICK_MS.end()));
         }
         let snapshot_entries = self.snapshot_every.unwrap_or(10_000);
         if snapshot_entries < SNAPSHOT_EVERY_MIN {
-            wrong.add("snapshot_every", format!("is {snapshot_entries}, and must be at least {SNAPSHOT_EVERY_MIN}"));
+            wrong.add("snapshot_every", format!("must be at least {SNAPSHOT_EVERY_MIN}, got {snapshot_entries}"));
         }
         let node_loss_after = duration("node_loss_after", self.node_loss_after.as_deref().unwrap_or("4s"), wrong);
         if node_loss_after < NODE_LOSS_AFTER_MIN {
@@ -242,7 +240,7 @@ impl ServerArgs {
         }
         let cluster = self.cluster.unwrap_or_else(|| "ekiden".to_owned());
         if cluster.is_empty() || cluster.len() > 63 {
-            wrong.add("cluster", "must have 1 to 63 characters");
+            wrong.add("cluster", "must be 1 to 63 characters long");
         }
         let event_callbacks = callbacks(self.event_callbacks.unwrap_or_default(), wrong);
         let hosts = hosts(self.hosts.unwrap_or_default(), wrong);
@@ -292,52 +290,53 @@ impl ServerArgs {
     }
 }
 
-/// Places that events may be posted to.
+/// Validates event callback addresses.
 pub(super) fn callbacks(places: Vec<String>, violations: &mut Violations) -> Vec<String> {
     for place in &places {
         let is_place = format!("http://{place}/").parse::<axum::http::Uri>().is_ok_and(|it| {
             it.authority().is_some_and(|it| it.as_str() == place && !place.contains('@') && !it.host().is_empty())
         });
         if !is_place || place.contains(['/', '*']) {
-            let why = format!("`{place}` is no place to post events to: write host:port, such as hooks.example:8080");
+            let why = format!("`{place}` is not a valid callback address; use host:port, such as hooks.example:8080");
             violations.add("event_callbacks", why);
         }
     }
     places
 }
 
-/// Names under which the API is called.
+/// Validates the API's allowed host names.
 pub(super) fn hosts(names: Vec<String>, violations: &mut Violations) -> Vec<String> {
     for name in names.iter().filter(|it| !api::transport::origin::is_host(it)) {
-        let why = format!("`{name}` is no name of a host: write ekiden.example, *.example or ekiden.example:8443");
+        let why = format!("`{name}` is not a valid host name; use a form such as ekiden.example, *.example or \
+                 ekiden.example:8443");
         violations.add("hosts", why);
     }
     names
 }
 
-/// The members of a list.
+/// Validates the static list of servers.
 fn listed(id: u64, list: Vec<MemberArg>, violations: &mut Violations) -> BTreeMap<u64, Member> {
     if !(1..=scheduler::MEMBERS_MAX).contains(&list.len()) {
-        violations.add("members", format!("there are {}, and must be 1 to {}", list.len(), scheduler::MEMBERS_MAX));
+        violations.add("members", format!("lists {} servers, but must list 1 to {}", list.len(), scheduler::MEMBERS_MAX));
     }
     let mut members = BTreeMap::new();
     for MemberArg { id, link, http } in list {
         if id == 0 {
-            violations.add("members", "0 is no id");
+            violations.add("members", "an ID must be at least 1");
         }
         reachable(&format!("members, {id}: link"), &link, violations);
         reachable(&format!("members, {id}: http"), &http, violations);
         if members.insert(id, Member { link, http, disk: 0 }).is_some() {
-            violations.add("members", format!("{id} is there twice"));
+            violations.add("members", format!("ID {id} is listed twice"));
         }
     }
     if !members.contains_key(&id) {
-        violations.add("id", format!("member {id} is not in the list of members"));
+        violations.add("id", format!("server {id} is not in the list of servers"));
     }
     members
 }
 
-/// A member that founds a cluster alone, or joins one.
+/// Returns the membership of a server that bootstraps alone or joins an existing cluster.
 fn alone(
     id: u64,
     advertise: Option<&str>,
@@ -346,10 +345,10 @@ fn alone(
     violations: &mut Violations,
 ) -> BTreeMap<u64, Member> {
     if id == 0 {
-        violations.add("id", "0 is no id");
+        violations.add("id", "must be at least 1");
     }
     if advertise.is_none() && (listen.ip().is_unspecified() || link_listen.ip().is_unspecified()) {
-        violations.add("advertise", "it listens on all addresses: say under which host it is reached");
+        violations.add("advertise", "is required when listening on all addresses; set the host at which others reach this server");
     }
     let at = |it: SocketAddr| match advertise {
         Some(host) => format!("{host}:{}", it.port()),
@@ -365,11 +364,11 @@ mod tests {
     const DOCUMENTED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy/config/server.toml");
 
     fn problems(args: ServerArgs) -> String {
-        args.check().expect_err("something is wrong").to_string()
+        args.check().expect_err("the configuration is invalid").to_string()
     }
 
     #[test]
-    fn the_documented_file_is_loaded_and_names_every_key() {
+    fn example_file_loads_and_covers_every_key() {
         let args = ServerArgs { config: Some(DOCUMENTED.into()), ..ServerArgs::default() }.with_file().unwrap();
         let (config, _) = args.clone().check().unwrap();
         assert_eq!((config.member.id, config.member.members.len()), (1, 1));
@@ -505,7 +504,7 @@ mod tests {
     }
 
     #[test]
-    fn the_documented_defaults_are_the_defaults() {
+    fn example_file_shows_the_defaults() {
         let documented = ServerArgs { config: Some(DOCUMENTED.into()), ..ServerArgs::default() };
         let (documented, _) = documented.with_file().unwrap().check().unwrap();
         let (bare, _) = ServerArgs { data_dir: Some("/x".into()), ..ServerArgs::default() }.check().unwrap();
@@ -517,7 +516,7 @@ mod tests {
     }
 
     #[test]
-    fn events_are_posted_only_to_places_with_a_name() {
+    fn validates_event_callbacks() {
         let check = |places: &[&str]| {
             let event_callbacks = Some(places.iter().map(|&it| it.to_owned()).collect());
             ServerArgs { data_dir: Some("/x".into()), event_callbacks, ..ServerArgs::default() }.check()
@@ -530,7 +529,7 @@ mod tests {
     }
 
     #[test]
-    fn names_of_the_api_are_names() {
+    fn validates_allowed_hosts() {
         let check = |names: &[&str]| {
             let hosts = Some(names.iter().map(|&it| it.to_owned()).collect());
             ServerArgs { data_dir: Some("/x".into()), hosts, ..ServerArgs::default() }.check()
@@ -543,7 +542,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_typed_wins_over_the_file() {
+    fn flags_override_the_file() {
         let typed = ServerArgs {
             config: Some(DOCUMENTED.into()),
             id: Some(3),
@@ -557,7 +556,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_that_is_wrong_is_said_at_once() {
+    fn reports_all_errors_at_once() {
         let args = ServerArgs {
             listen: Some("nowhere".to_owned()),
             link_listen: Some("0.0.0.0:4800".to_owned()),
@@ -596,7 +595,7 @@ error: the configuration has 14 problems
     }
 
     #[test]
-    fn the_api_is_served_in_the_clear_where_nobody_can_listen_in_or_something_before_it_speaks_tls() {
+    fn uses_tls_unless_loopback_insecure_or_disabled() {
         let check = |listen: &str, insecure: bool, tls: TlsArgs| {
             let (listen, insecure) = (Some(listen.to_owned()), Some(insecure));
             let args = ServerArgs { data_dir: Some("/x".into()), listen, insecure, tls, ..ServerArgs::default() };
@@ -629,7 +628,7 @@ error: the configuration has 14 problems
     }
 
     #[test]
-    fn one_member_is_reached_where_it_listens() {
+    fn advertises_listen_address_by_default() {
         let args =
             ServerArgs { data_dir: Some("/x".into()), listen: Some("0.0.0.0:80".to_owned()), ..ServerArgs::default() };
         assert!(problems(args.clone()).contains("advertise: it listens on all addresses"));
@@ -638,7 +637,7 @@ error: the configuration has 14 problems
     }
 
     #[test]
-    fn an_unknown_key_is_named_with_its_place() {
+    fn reports_unknown_key_with_position() {
         let err = toml::from_str::<ServerArgs>("data_dri = '/x'").unwrap_err().to_string();
         assert!(err.contains("line 1, column 1") && err.contains("unknown field `data_dri`"), "{err}");
     }

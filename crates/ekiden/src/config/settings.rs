@@ -1,4 +1,4 @@
-//! What an operator sets for the whole cluster, as typed.
+//! Cluster-wide settings.
 
 use super::{Violations, duration, range};
 use agent::config::PortArgs;
@@ -6,49 +6,49 @@ use scheduler::{PortRange, Settings};
 use serde::Deserialize;
 use std::collections::BTreeSet;
 
-/// What an operator sets for the whole cluster, as typed: the leader's word counts, so give all members the same.
+/// Cluster-wide settings. The leader's values apply, so set the same ones on all servers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct SettingsArgs {
-    /// A deployment without progress for so long has failed; 0s: never [default: 10m]
+    /// Fail a deployment that makes no progress for this long; 0s disables [default: 10m]
     #[arg(long, env = "EKIDEN_DEPLOYMENT_DEADLINE", value_name = "TIME")]
     pub(crate) deployment_deadline: Option<String>,
-    /// A new instance counts only when it has lived, healthy and ready, for so long [default: 5s]
+    /// How long a new instance must stay healthy and ready before it counts [default: 5s]
     #[arg(long, env = "EKIDEN_MIN_LIVE", value_name = "TIME")]
     pub(crate) min_live: Option<String>,
-    /// An instance leaves discovery after so many failures of a health check in a row [default: 2]
+    /// Deregister an instance from service discovery after this many consecutive health check failures [default: 2]
     #[arg(long, env = "EKIDEN_LEAVE_AFTER", value_name = "N")]
     pub(crate) leave_after: Option<u32>,
-    /// Roll failed deployments back [default: false]
+    /// Roll back failed deployments [default: false]
     #[arg(long, env = "EKIDEN_DEPLOYMENT_ROLLBACK", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
     pub(crate) deployment_rollback: Option<bool>,
-    /// Pin apps to what their failed deployments are rolled back to [default: false]
+    /// Pin an app to the version that a failed deployment rolls back to [default: false]
     #[arg(long, env = "EKIDEN_DEPLOYMENT_PIN", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
     pub(crate) deployment_pin: Option<bool>,
-    /// Replace instances also where only labels, constraints, health checks or other policy changed, as Marathon does
+    /// Replace instances even if only labels, constraints, health checks or other policy changed, as Marathon does
     /// [default: false]
     #[arg(long, env = "EKIDEN_RESTART_ON_POLICY_CHANGE", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
     pub(crate) restart_on_policy_change: Option<bool>,
-    /// An instance that does not run so long after the last news of it is replaced; 0s: never [default: 5m]
+    /// Replace an instance that is not running this long after its last status update; 0s disables [default: 5m]
     #[arg(long, env = "EKIDEN_LAUNCH_TIMEOUT", value_name = "TIME")]
     pub(crate) launch_timeout: Option<String>,
-    /// So many deployments may be under way at once [default: 100]
+    /// The maximum number of concurrent deployments [default: 100]
     #[arg(long, env = "EKIDEN_MAX_DEPLOYMENTS", value_name = "N")]
     pub(crate) max_deployments: Option<u32>,
-    /// The image of apps that have a command and no container; without it such apps are refused
+    /// The image for apps that have a command but no container; if unset, such apps are rejected
     #[arg(long, env = "EKIDEN_COMMAND_IMAGE", value_name = "IMAGE")]
     pub(crate) command_image: Option<String>,
-    /// A role that apps may have or accept, held to nodes whose attribute `role` names it; once for each or separated by
-    /// commas
+    /// A role that apps may use or accept, limited to nodes whose `role` attribute names it; repeatable or
+    /// comma-separated
     #[arg(long = "role", env = "EKIDEN_ROLES", value_delimiter = ',', value_name = "NAME")]
     pub(crate) roles: Option<Vec<String>>,
-    /// From here service ports are chosen [default: 10000-19999]
+    /// The range of automatically assigned service ports [default: 10000-19999]
     #[arg(long, env = "EKIDEN_SERVICE_PORTS", value_name = "FIRST-LAST")]
     pub(crate) service_ports: Option<String>,
-    /// Refuse an app that would be found in Consul under another app's name, and do not only warn [default: false]
+    /// Reject an app whose Consul service name is used by another app, instead of only warning [default: false]
     #[arg(long, env = "EKIDEN_UNIQUE_SERVICES", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
     pub(crate) unique_services: Option<bool>,
-    /// Let updates wait until Consul was told of new instances [default: true]
+    /// Make updates wait until new instances are registered in Consul [default: true]
     #[arg(long, env = "EKIDEN_WAIT_FOR_CONSUL", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
     pub(crate) wait_for_consul: Option<bool>,
     /// Keep the volumes of removed apps and replaced volumes for this time; 0s destroys them immediately [default: 7d]
@@ -57,7 +57,7 @@ pub(crate) struct SettingsArgs {
 }
 
 impl SettingsArgs {
-    /// These, and what the file says where these are absent.
+    /// Fills unset fields from `file`.
     pub(crate) fn or(self, file: Self) -> Self {
         Self {
             deployment_deadline: self.deployment_deadline.or(file.deployment_deadline),
@@ -90,11 +90,11 @@ impl SettingsArgs {
         let volume_retention_ms = ms("settings.volume_retention", self.volume_retention, defaults.volume_retention_ms);
         let max_deployments = self.max_deployments.unwrap_or(defaults.max_deployments);
         if max_deployments == 0 {
-            wrong.add("settings.max_deployments", "must be at least 1, or nothing could be deployed");
+            wrong.add("settings.max_deployments", "must be at least 1");
         }
         let roles: BTreeSet<String> = self.roles.unwrap_or_default().into_iter().collect();
         for role in roles.iter().filter(|it| it.trim().is_empty() || *it == "*") {
-            wrong.add("settings.roles", format!("`{role}` is no name of a role; every app has `*` anyway"));
+            wrong.add("settings.roles", format!("`{role}` is not a valid role name; every app already has `*`"));
         }
         let service_ports = self.service_ports.map_or(defaults.service_ports, |it| {
             let PortArgs { first, last } = range("settings.service_ports", &it, wrong);
@@ -102,7 +102,7 @@ impl SettingsArgs {
         });
         let leave_after = self.leave_after.unwrap_or(defaults.leave_after);
         if leave_after == 0 {
-            wrong.add("settings.leave_after", "must be at least 1: the first failure takes an instance out");
+            wrong.add("settings.leave_after", "must be at least 1, which deregisters an instance on its first failure");
         }
         Settings {
             deployment_deadline_ms,
@@ -119,7 +119,7 @@ impl SettingsArgs {
             unique_services: self.unique_services.unwrap_or(defaults.unique_services),
             wait_for_consul: self.wait_for_consul.unwrap_or(defaults.wait_for_consul),
             volume_retention_ms,
-            // Set beside these.
+            // Set by the caller.
             node_loss_after_ms: defaults.node_loss_after_ms,
         }
     }

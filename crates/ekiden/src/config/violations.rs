@@ -1,23 +1,22 @@
-//! Everything that is wrong with a configuration.
+//! Collects configuration errors.
 
 use std::fmt;
 
-/// Keys and what is wrong with their values.
+/// Configuration errors, as pairs of key and message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Violations(Vec<(String, String)>);
 
 impl Violations {
-    /// One alone.
+    /// Creates a list with a single error.
     pub(crate) fn one(key: &str, why: impl Into<String>) -> Self {
         Self(vec![(key.to_owned(), why.into())])
     }
 
-    /// One more.
     pub(crate) fn add(&mut self, key: &str, why: impl Into<String>) {
         self.0.push((key.to_owned(), why.into()));
     }
 
-    /// The value, if nothing is wrong.
+    /// Returns `value` if there are no errors.
     pub(crate) fn or<T>(self, value: T) -> Result<T, Self> {
         if self.0.is_empty() { Ok(value) } else { Err(self) }
     }
@@ -36,7 +35,7 @@ impl fmt::Display for Violations {
 
 impl std::error::Error for Violations {}
 
-/// Several lines under a heading, as text.
+/// Formats indented lines under a heading.
 fn listed(heading: &str, lines: impl IntoIterator<Item = String>) -> String {
     lines.into_iter().fold(format!("{heading}\n"), |text, line| text + "  " + &line + "\n")
 }

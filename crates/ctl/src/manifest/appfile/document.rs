@@ -1,4 +1,4 @@
-//! The forms that a file may have, and the apps in it.
+//! Extracts the apps from each supported file layout.
 
 use super::expand::{expand, refused};
 use super::fault::Fault;
@@ -10,27 +10,27 @@ use crate::text;
 use std::collections::BTreeSet;
 use wire::definition::{BESIDE, nearest};
 
-/// An app of a file, as Marathon's definition.
+/// An app from a file, as a Marathon definition.
 #[derive(Clone, Debug)]
 pub(crate) struct App {
-    /// Its path, with its leading slash.
+    /// The app ID, with a leading slash.
     pub(crate) id: String,
-    /// Everything in it knows where it was written.
+    /// The definition, with source positions.
     pub(crate) definition: Node,
     /// Valid settings that probably do not do what the user expects.
     pub(crate) warnings: Vec<Fault>,
 }
 
-/// Which apps of a file are meant, and how.
+/// Overrides to apply when reading a file.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Wish {
-    /// The environment whose differences count.
+    /// The environment to apply.
     pub(crate) environment: Option<String>,
-    /// Images that take the place of those in the file, by the app's name or id; without one where the file has one app.
+    /// Image overrides by app name or ID. The name is optional if the file has one app.
     pub(crate) images: Vec<(Option<String>, String)>,
 }
 
-/// The apps of a file, and everything that is wrong with them as far as it shows without the rules of a server.
+/// Returns the apps in a file, and collects the errors that need no server-side rules.
 pub(super) fn apps(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Vec<App> {
     let named = named(root, wish, faults);
     let mut apps: Vec<App> = Vec::new();
@@ -38,11 +38,11 @@ pub(super) fn apps(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Vec<App>
     let mut releases = Vec::new();
     for (group, name, mut app) in named {
         let Data::Map(fields) = &mut app.data else {
-            let what = format!("an app is a map of its fields; it is {}", app.kind());
+            let what = format!("an app must be a map, but this is {}", app.kind());
             faults.push(Fault::new(app.at, what).hint(FORM));
             continue;
         };
-        // What was printed beside a definition says nothing of how the app shall be.
+        // Drop the status fields that the API returns with a definition.
         fields.retain(|it| !BESIDE.contains(&it.name.as_str()));
         let release = fields.iter().position(|it| it.name == "release").map(|it| fields.remove(it));
         let Some(id) = id(&app, &group, name.as_ref()) else {
@@ -50,7 +50,7 @@ pub(super) fn apps(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Vec<App>
             continue;
         };
         if !ids.insert(id.clone()) {
-            faults.push(Fault::new(app.at, format!("{id} is there twice")));
+            faults.push(Fault::new(app.at, format!("{id} is defined twice")));
             continue;
         }
         let warnings = unpublished(&app);
@@ -65,7 +65,7 @@ pub(super) fn apps(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Vec<App>
     for (n, field) in releases {
         let id = format!("{}-release", apps[n].id);
         if !ids.insert(id.clone()) {
-            faults.push(Fault::new(field.at, format!("{id} is there twice: `release` makes it")));
+            faults.push(Fault::new(field.at, format!("{id} is defined twice: `release` also creates it")));
             continue;
         }
         let mut definition = release(&mut apps[n].definition, &id, &field, faults);
@@ -77,7 +77,7 @@ pub(super) fn apps(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Vec<App>
 
 const FORM: &str = "an app looks like { id: /demo/web, image: nginx, instances: 3 }";
 
-/// Apps with the group and the name that the file gives them, before their short forms are read.
+/// Apps with their group and name, before short forms are expanded.
 type Named = Vec<(String, Option<Field>, Node)>;
 
 fn named(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Named {
@@ -90,23 +90,23 @@ fn named(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Named {
         Data::List(items) => return items.into_iter().flat_map(alone).collect(),
         Data::Map(ref fields) => fields,
         _ => {
-            faults.push(Fault::new(root.at, format!("a file has apps; this is {}", root.kind())).hint(FORM));
+            faults.push(Fault::new(root.at, format!("expected apps, but the file contains {}", root.kind())).hint(FORM));
             return Named::new();
         }
     };
     let has = |name: &str| fields.iter().any(|it| it.name == name);
     match root.get("apps").or_else(|| root.get("app")).map(|it| &it.data) {
         Some(Data::List(_)) if has("id") || has("groups") => {
-            let hint = "`ekiden group update ID --file FILE` makes a group as its file says";
-            faults.push(Fault::new(root.at, "this is a group, and not apps").hint(hint));
+            let hint = "use `ekiden group update ID --file FILE` to apply a group definition";
+            faults.push(Fault::new(root.at, "this file defines a group, not apps").hint(hint));
             Named::new()
         }
         None if has("services") && !has("id") && !has("project") => {
-            let hint = "`ekiden init --from FILE` makes an app file of one";
-            faults.push(Fault::new(root.at, "this looks like a compose file").hint(hint));
+            let hint = "convert it with `ekiden init --from FILE`";
+            faults.push(Fault::new(root.at, "this looks like a Compose file").hint(hint));
             Named::new()
         }
-        // What `GET /v2/apps` and `GET /v2/apps/{id}` print.
+        // The responses of `GET /v2/apps` and `GET /v2/apps/{id}`.
         Some(Data::List(apps)) if !has("project") => apps.iter().cloned().flat_map(alone).collect(),
         Some(Data::Map(_)) if !has("apps") && fields.len() == 1 => {
             root.get("app").cloned().into_iter().flat_map(alone).collect()
@@ -116,7 +116,7 @@ fn named(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Named {
     }
 }
 
-/// The apps of an app file: each with what all have by default, and with the differences of an environment.
+/// Returns the apps of an app file, with the defaults and the environment applied.
 fn project(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Named {
     let at = root.at;
     let root = with_environment(root, wish, faults);
@@ -130,7 +130,7 @@ fn project(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Named {
         None => "/".to_owned(),
         Some(project) => project.as_written().map_or_else(
             || {
-                faults.push(Fault::new(project.at, "`project` is the name of the group that the apps are in"));
+                faults.push(Fault::new(project.at, "`project` must be the name of the group that contains the apps"));
                 "/".to_owned()
             },
             text::app_id,
@@ -138,24 +138,24 @@ fn project(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Named {
     };
     let defaults = root.get("defaults").cloned();
     let Some(apps) = root.get("apps") else {
-        faults.push(Fault::new(at, "there are no apps").hint("write `apps: { web: { image: nginx } }`"));
+        faults.push(Fault::new(at, "the file defines no apps").hint("write `apps: { web: { image: nginx } }`"));
         return Named::new();
     };
     let Some(fields) = apps.fields().filter(|it| !it.is_empty()) else {
-        let what = format!("`apps` is a map of apps by their names; it is {}", apps.kind());
+        let what = format!("`apps` must be a map of apps by name, but is {}", apps.kind());
         faults.push(Fault::new(apps.at, what).hint("write `apps: { web: { image: nginx } }`"));
         return Named::new();
     };
     let app = |field: &Field| {
         let app = field.node.clone();
         let app = match &defaults {
-            // Of what is no map the fault is told.
+            // The caller reports apps that are not maps.
             Some(defaults) if app.fields().is_some() => defaults.clone().merged(app),
             _ => app,
         };
         (group.clone(), Some(field.clone()), app)
     };
-    // An environment may leave an app out.
+    // An environment can remove an app by setting it to null.
     fields.iter().filter(|it| !it.node.is_null()).map(app).collect()
 }
 
@@ -169,17 +169,17 @@ fn with_environment(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Node {
     let known: Vec<&str> = environments.iter().map(|it| it.name.as_str()).collect();
     let fault = Fault::new(
         root.get("environments").map_or(Place::default(), |it| it.at),
-        format!("there is no environment `{name}`"),
+        format!("unknown environment `{name}`"),
     );
     faults.push(match (nearest(name, &known), &known[..]) {
         (Some(it), _) => fault.hint(format!("did you mean `{it}`?")),
         (None, []) => fault.hint("the file has no `environments`"),
-        (None, known) => fault.hint(format!("there are {}", known.join(", "))),
+        (None, known) => fault.hint(format!("available environments: {}", known.join(", "))),
     });
     root
 }
 
-/// An app's id: its own, which may be relative to the group, or its name in the file.
+/// Returns an app's `id`, which may be relative to the group, or else its name in the file.
 fn id(app: &Node, group: &str, name: Option<&Field>) -> Option<String> {
     let own = app.get("id").and_then(Node::as_written).or_else(|| name.map(|it| it.name.as_str()))?;
     if own.trim_matches('/').is_empty() {
@@ -208,18 +208,18 @@ fn choose_image(apps: &mut [App], app: Option<&str>, image: &str, faults: &mut V
     let names = || apps.iter().map(|it| it.id.as_str()).collect::<Vec<_>>().join(", ");
     let &[at] = &found[..] else {
         let what = match app {
-            None => format!("the image {image} may be that of {} apps", found.len()),
-            Some(name) if found.is_empty() => format!("there is no app `{name}` for the image {image}"),
-            Some(name) => format!("`{name}` may be {} apps", found.len()),
+            None => format!("the image {image} is ambiguous: the file has {} apps", found.len()),
+            Some(name) if found.is_empty() => format!("no app named `{name}` for the image {image}"),
+            Some(name) => format!("`{name}` matches {} apps", found.len()),
         };
-        let hint = format!("write `--image APP={image}`; there are {}", names());
+        let hint = format!("write `--image APP={image}`; the apps are {}", names());
         faults.push(Fault::new(Place::default(), what).hint(hint));
         return;
     };
     set_image(&mut apps[at], image);
 }
 
-/// Gives an app another image.
+/// Replaces an app's image.
 pub(crate) fn set_image(app: &mut App, image: &str) {
     let definition = std::mem::replace(&mut app.definition, Node::new(Place::default(), Data::Null));
     let place = definition.at;
@@ -228,12 +228,12 @@ pub(crate) fn set_image(app: &mut App, image: &str) {
     app.definition = definition.merged(over);
 }
 
-/// Whether a file says that anything is different somewhere.
+/// Returns whether the file defines environments.
 pub(crate) fn has_environments(text: &str) -> bool {
     super::parse(text).is_ok_and(|it| it.get("environments").is_some_and(|it| !it.is_null()))
 }
 
-/// The project that a file names, in an environment or in none.
+/// Returns the file's project, after applying `environment`.
 pub(crate) fn project_of(text: &str, environment: Option<&str>) -> Option<String> {
     let root = super::parse(text).ok()?;
     let wish = Wish { environment: environment.map(str::to_owned), ..Wish::default() };

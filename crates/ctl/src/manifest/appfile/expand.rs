@@ -1,5 +1,5 @@
-//! What the short forms of an app stand for in Marathon's definition. An app may have both: what has no short form is said
-//! by Marathon's field, and a short form contradicts the field that it stands for.
+//! Expands short forms into Marathon fields. An app can mix both, but cannot set a short form and the field that it
+//! expands to.
 
 use super::fault::Fault;
 use super::names::{self, Name};
@@ -9,25 +9,25 @@ use super::units::{self, Of};
 use std::collections::BTreeMap;
 use wire::definition::{FIELDS, nearest};
 
-/// What files and apps may be thought to have, and what does instead.
+/// Unsupported keys that users may expect, with an alternative for each.
 const INSTEAD: [(&str, &str); 9] = [
-    ("autoscale", "set `instances`, or scale by `ekiden app scale`"),
-    ("budget", "leave it out"),
-    ("build", "build the image before, and name it in `image`"),
-    ("ingress", "give the labels that your load balancer reads, such as Traefik's, in `labels`"),
-    ("performance", "leave it out"),
-    ("preview", "`ekiden preview up` runs what a pull request changes beside what is there"),
+    ("autoscale", "set `instances`, or run `ekiden app scale`"),
+    ("budget", "remove it"),
+    ("build", "build the image first and set `image`"),
+    ("ingress", "set your load balancer's labels, such as Traefik's, in `labels`"),
+    ("performance", "remove it"),
+    ("preview", "use `ekiden preview up` to create a preview environment for a pull request"),
     ("schedule", "write `job: { schedule: \"30 3 * * *\" }`"),
-    ("secrets", "each app names its own: `secrets: { db: { source: pay/db-password } }`"),
-    ("use", "write the service as an app of its own"),
+    ("secrets", "set secrets on each app: `secrets: { db: { source: pay/db-password } }`"),
+    ("use", "define the service as a separate app"),
 ];
 
-/// The labels by which an app says how it is updated.
+/// The labels that configure deployments.
 const DEADLINE: &str = "EKIDEN_DEPLOYMENT_DEADLINE";
 const ROLLBACK: &str = "EKIDEN_DEPLOYMENT_ROLLBACK";
 const MIN_LIVE: &str = "EKIDEN_MIN_LIVE";
 
-/// The labels by which an app says that it is a job, and how it runs.
+/// The labels that mark and configure a job.
 pub(super) const JOB: &str = "EKIDEN_JOB";
 pub(crate) const SCHEDULE: &str = "EKIDEN_SCHEDULE";
 pub(super) const JOB_TERMS: [(&str, &str); 4] = [
@@ -37,14 +37,14 @@ pub(super) const JOB_TERMS: [(&str, &str); 4] = [
     ("timeout", "EKIDEN_TIMEOUT"),
 ];
 
-/// The labels by which an app says with which data it begins, and how they are taken.
+/// The labels for an app's initial data snapshot and its dump and restore commands.
 const DATA: [(&str, &str); 3] = [("snapshot", "EKIDEN_DATA"), ("dump", "EKIDEN_DUMP"), ("restore", "EKIDEN_RESTORE")];
 
-/// Makes a definition of Marathon's of an app with short forms. Everything in it stands where it was written.
+/// Expands an app's short forms, keeping source positions.
 pub(super) fn expand(app: Node, faults: &mut Vec<Fault>) -> Node {
     let at = app.at;
     let Data::Map(mut fields) = app.data else { return app };
-    // Null is absent, and what begins so is the writer's own.
+    // Null means unset, and `x-` keys are user extensions.
     fields.retain(|it| !it.node.is_null() && !it.name.starts_with("x-"));
     let mut app = App { fields, faults };
     app.check_names();
@@ -64,12 +64,12 @@ pub(super) fn expand(app: Node, faults: &mut Vec<Fault>) -> Node {
     Node::new(at, Data::Map(app.fields))
 }
 
-/// Whether an app with these labels is a job.
+/// Returns whether these labels mark a job.
 pub(crate) fn is_job(labels: &BTreeMap<String, String>) -> bool {
     labels.get(JOB).is_some_and(|it| it == "true") || labels.contains_key(SCHEDULE)
 }
 
-/// An app on its way.
+/// An app being expanded.
 struct App<'a> {
     fields: Vec<Field>,
     faults: &'a mut Vec<Fault>,
@@ -80,7 +80,7 @@ impl App<'_> {
         self.faults.push(Fault::new(at, what));
     }
 
-    /// A value, or what is wrong with it.
+    /// Returns the value, or records the error.
     fn read<T>(&mut self, at: Place, read: Result<T, String>) -> Option<T> {
         read.map_err(|what| self.fault(at, what)).ok()
     }
@@ -94,10 +94,10 @@ impl App<'_> {
         Some(self.fields.remove(at))
     }
 
-    /// Puts what a short form says where Marathon's definition has it; there may be nothing yet.
+    /// Sets the Marathon field at `path`, or reports a conflict if it is already set.
     fn put(&mut self, short: &str, at: Place, path: &[&str], node: Node) {
         if !put_in(&mut self.fields, at, path, node) {
-            let what = format!("`{short}` says the same as `{}`: leave one of them out", path.join("."));
+            let what = format!("`{short}` conflicts with `{}`; remove one of them", path.join("."));
             self.fault(at, what);
         }
     }
@@ -113,11 +113,11 @@ impl App<'_> {
         self.faults.append(&mut faults);
     }
 
-    /// The fields of a short form's map, each checked to be one of these.
+    /// Returns the fields of a short form's map, and reports unknown ones.
     fn fields_of(&mut self, short: &Field, known: &[Name]) -> Vec<Field> {
         let known = &names::of(known)[..];
         let Data::Map(fields) = &short.node.data else {
-            let what = format!("`{}` is a map of {}; it is {}", short.name, known.join(", "), short.node.kind());
+            let what = format!("`{}` must be a map of {}, but is {}", short.name, known.join(", "), short.node.kind());
             self.fault(short.node.at, what);
             return Vec::new();
         };
@@ -129,7 +129,7 @@ impl App<'_> {
     fn text(&mut self, field: &Field) -> Option<Node> {
         let text = field.node.as_written().map(|it| Node::text(field.node.at, it));
         if text.is_none() {
-            self.fault(field.node.at, format!("`{}` is a text; it is {}", field.name, field.node.kind()));
+            self.fault(field.node.at, format!("`{}` must be a string, but is {}", field.name, field.node.kind()));
         }
         text
     }
@@ -139,7 +139,7 @@ impl App<'_> {
         self.read(field.node.at, read).map(|it| Node::number(field.node.at, it))
     }
 
-    /// Values of a map of texts may look like anything: `NO: no`, `VERSION: 1.10`.
+    /// Treats all scalar values in the map as strings, including `NO: no` and `VERSION: 1.10`.
     fn texts_of(&mut self, name: &str) {
         let Some(field) = self.fields.iter_mut().find(|it| it.name == name) else { return };
         let Data::Map(fields) = &mut field.node.data else { return };
@@ -149,7 +149,7 @@ impl App<'_> {
                 Some(text) => it.node = Node::text(it.node.at, text),
                 None if it.node.is_null() => {
                     empty.push(
-                        Fault::new(it.at, format!("`{}` has no value", it.name)).hint("write \"\" for an empty one"),
+                        Fault::new(it.at, format!("`{}` has no value", it.name)).hint("write \"\" for an empty value"),
                     );
                 }
                 None => {}
@@ -160,7 +160,7 @@ impl App<'_> {
 
     fn amount(&mut self, name: &str) {
         let Some(Field { node, .. }) = self.fields.iter().find(|it| it.name == name).cloned() else { return };
-        // What is no text is judged by Marathon's rules.
+        // Marathon's validation handles values that are not strings.
         if node.as_text().is_some()
             && let Some(it) = self.read(node.at, units::mebibytes(&node))
             && let Some(field) = self.fields.iter_mut().find(|it| it.name == name)
@@ -169,7 +169,7 @@ impl App<'_> {
         }
     }
 
-    /// A text is run by a shell, a list is not.
+    /// A string runs in a shell, and a list runs directly.
     fn run(&mut self) {
         let Some(run) = self.take("run") else { return };
         let at = run.node.at;
@@ -177,15 +177,14 @@ impl App<'_> {
             let words: Option<Vec<Node>> = items.iter().map(|it| Some(Node::text(it.at, it.as_written()?))).collect();
             match words {
                 Some(words) => self.put("run", run.at, &["args"], Node::list(at, words)),
-                None => self.fault(at, "`run` is a list of words, or a line for a shell"),
+                None => self.fault(at, "`run` must be a list of arguments or a shell command"),
             }
         } else if let Some(line) = self.text(&run) {
             self.put("run", run.at, &["cmd"], line);
         }
     }
 
-    /// An image of the short form is on a network of containers, where nothing says otherwise, and has no ports but those
-    /// that are named.
+    /// With `image`, an app defaults to bridge networking and has only the ports that it lists.
     fn image_and_ports(&mut self) {
         let is_named = is_on_named_network(&self.fields);
         let image = self.take("image");
@@ -197,7 +196,7 @@ impl App<'_> {
         {
             if let Some(list) = self.get("ports").map(|it| it.at) {
                 let hint = "write `ports: { http: 8080 }`";
-                self.faults.push(Fault::new(list, "ports have names beside `image`").hint(hint));
+                self.faults.push(Fault::new(list, "`ports` must be a map of named ports when `image` is used").hint(hint));
             }
             self.put("image", image.at, &["container", "docker", "image"], name);
             if self.get("container").and_then(|it| it.get("type")).is_none() {
@@ -234,7 +233,7 @@ impl App<'_> {
         }
     }
 
-    /// Says on which network it is, and whether that is the host's; nothing where Marathon's fields say it.
+    /// Sets the network and returns whether it is the host network, or `None` if that is unknown.
     fn network(&mut self, at: Place, network: Option<&Field>) -> Option<bool> {
         let Some(network) = network else {
             let docker = self.get("container").and_then(|it| it.get("docker"));
@@ -262,14 +261,14 @@ impl App<'_> {
         Some(mode == "host")
     }
 
-    /// `http: 8080`, `dns: 53/udp`, or a map with more to say.
+    /// Parses `http: 8080`, `dns: 53/udp` or a map.
     fn port(&mut self, field: &Field, is_on_named_network: bool) -> Option<Port> {
         let mut port = Port { name: field.name.clone(), at: field.at, inside: 0, more: Vec::new() };
         if field.node.fields().is_none() {
             let written = field.node.as_written().unwrap_or_default();
             let (number, protocol) = written.split_once('/').map_or((written, None), |(it, rest)| (it, Some(rest)));
             let Ok(number) = number.parse() else {
-                let what = format!("`{}` is a port such as 8080, or 53/udp", field.name);
+                let what = format!("`{}` must be a port such as 8080 or 53/udp", field.name);
                 self.fault(field.node.at, what);
                 return None;
             };
@@ -281,7 +280,7 @@ impl App<'_> {
             match it.name.as_str() {
                 "port" => match it.node.as_written().and_then(|it| it.parse().ok()) {
                     Some(number) => port.inside = number,
-                    None => self.fault(it.node.at, "a port is a number, at most 65535"),
+                    None => self.fault(it.node.at, "a port must be a number up to 65535"),
                 },
                 "host" if it.node.data == Data::Bool(false) => {
                     if !is_on_named_network {
@@ -298,12 +297,12 @@ impl App<'_> {
         Some(port)
     }
 
-    /// Volumes by name: kept on the node, of the node, or of a driver.
+    /// Expands named volumes: persistent, host, driver and secret.
     fn volumes(&mut self) {
         let Some(volumes) = self.take("volumes") else { return };
         let Data::Map(fields) = &volumes.node.data else {
             let hint = "write `volumes: { data: { path: /data, size: 1GiB } }`";
-            self.faults.push(Fault::new(volumes.node.at, "`volumes` have names").hint(hint));
+            self.faults.push(Fault::new(volumes.node.at, "`volumes` must be a map of named volumes").hint(hint));
             return;
         };
         let list = fields.iter().flat_map(|it| self.volume(it)).collect();
@@ -324,16 +323,16 @@ impl App<'_> {
                 }
                 _ if it.node.data == Data::Bool(true) => mode = "RO",
                 _ if it.node.data == Data::Bool(false) => {}
-                _ => self.fault(it.node.at, "`readOnly` is true or false"),
+                _ => self.fault(it.node.at, "`readOnly` must be true or false"),
             }
         }
         let Some(path) = path else {
-            self.fault(at, format!("`{}` has no `path`: where it is mounted", volume.name));
+            self.fault(at, format!("`{}` needs a `path` to mount it at", volume.name));
             return Vec::new();
         };
         let mode = Node::text(at, mode);
         match (size, from, driver, secret) {
-            // The name is that of the directory that is kept: with another path it is still the same.
+            // The name identifies the persistent directory, so the data survives a change of `path`.
             (Some(size), None, None, None) => {
                 let kept = Node::map(at, [("size", size)]);
                 let rw = Node::text(at, "RW");
@@ -355,8 +354,9 @@ impl App<'_> {
                 vec![Node::map(at, [("containerPath", path), ("mode", mode), ("external", external)])]
             }
             _ => {
-                let what = format!("`{}` has one of `size`, `from`, `driver` and `secret`", volume.name);
-                let hint = "`size` keeps a directory on the node, `from` mounts one of the node's, `driver` names a plugin of Docker, `secret` one of the app's `secrets`";
+                let what = format!("`{}` must have exactly one of `size`, `from`, `driver` and `secret`", volume.name);
+                let hint = "`size` creates a persistent volume, `from` mounts a host path, `driver` uses a Docker \
+                         volume plugin, and `secret` mounts one of the app's `secrets`";
                 self.faults.push(Fault::new(at, what).hint(hint));
                 Vec::new()
             }
@@ -376,7 +376,7 @@ impl App<'_> {
         self.put("health", health.at, &["healthChecks"], Node::list(health.node.at, checks));
     }
 
-    /// The names and numbers of its ports, in their order.
+    /// Returns the names and numbers of the app's ports, in order.
     fn port_names(&self) -> Vec<(String, String)> {
         let mappings = self.get("container").and_then(|it| it.get("portMappings"));
         let ports = mappings.or_else(|| self.get("portDefinitions"));
@@ -386,7 +386,7 @@ impl App<'_> {
         ports.iter().map(|it| (of(it, "name"), number(it))).collect()
     }
 
-    /// `/healthz`, or a map with the kind of the check and its times.
+    /// Parses a path such as `/healthz`, or a map with the check's type and timing.
     fn check(&mut self, health: &Field, ports: &[(String, String)]) -> Option<Node> {
         let at = health.node.at;
         let mut check = Vec::new();
@@ -409,7 +409,7 @@ impl App<'_> {
                 }
                 "tcp" => {
                     add(it.at, "protocol", Node::text(it.at, "TCP"));
-                    // `tcp: true` asks the first port, `tcp: db` that of this name.
+                    // `tcp: true` checks the first port, and `tcp: db` checks the port named `db`.
                     if node.data != Data::Bool(true)
                         && let Some(index) = self.index(&it, ports)
                     {
@@ -444,21 +444,21 @@ impl App<'_> {
             }
         }
         if kinds != 1 {
-            let what = "a health check asks by one of `http`, `https`, `tcp` and `command`";
+            let what = "a health check must have exactly one of `http`, `https`, `tcp` and `command`";
             self.faults.push(Fault::new(health.at, what).hint("write `health: { http: /healthz }`"));
             return None;
         }
         Some(Node::new(at, Data::Map(check)))
     }
 
-    /// The place of a port among the app's, by its name or its number.
+    /// Returns a port's index, given its name or number.
     fn index(&mut self, field: &Field, ports: &[(String, String)]) -> Option<Node> {
         let typed = field.node.as_written().unwrap_or_default();
         let index = ports.iter().position(|(name, number)| name == typed || number == typed);
         if index.is_none() {
             let names: Vec<&str> = ports.iter().map(|it| it.0.as_str()).filter(|it| !it.is_empty()).collect();
             let what = format!(
-                "there is no port `{typed}`: `ports` has {}",
+                "unknown port `{typed}`; `ports` has {}",
                 if names.is_empty() { "none".into() } else { names.join(", ") }
             );
             self.fault(field.node.at, what);
@@ -466,7 +466,7 @@ impl App<'_> {
         index.map(|it| Node::number(field.node.at, it as u64))
     }
 
-    /// On which nodes, in Marathon's constraints; those that stand beside it hold as well.
+    /// Expands `place` into constraints, keeping any explicit `constraints`.
     fn place(&mut self) {
         let Some(place) = self.take("place") else { return };
         let mut list = Vec::new();
@@ -487,7 +487,7 @@ impl App<'_> {
                         let among = words(&value.node);
                         let (operator, text) = match (name, &among[..]) {
                             (_, []) => {
-                                self.fault(value.node.at, format!("`{}` is a value, or a list of values", value.name));
+                                self.fault(value.node.at, format!("`{}` must be a value or a list of values", value.name));
                                 continue;
                             }
                             ("max", [one, ..]) => ("MAX_PER", one.clone()),
@@ -499,7 +499,7 @@ impl App<'_> {
                     }
                     if it.node.fields().is_none() {
                         let value = if name == "max" { "2" } else { "r1" };
-                        self.fault(it.node.at, format!("`{name}` is a map such as {{ rack: {value} }}"));
+                        self.fault(it.node.at, format!("`{name}` must be a map such as {{ rack: {value} }}"));
                     }
                 }
             }
@@ -510,7 +510,7 @@ impl App<'_> {
         self.put("place", place.at, &["constraints"], Node::list(place.at, list));
     }
 
-    /// `{ backoff: 1s..5m, factor: 1.15 }`: how launches are delayed after failures.
+    /// Expands the launch backoff: `{ backoff: 1s..5m, factor: 1.15 }`.
     fn restart(&mut self) {
         let Some(restart) = self.take("restart") else { return };
         for it in self.fields_of(&restart, names::RESTART) {
@@ -527,7 +527,7 @@ impl App<'_> {
                     && let Some(time) = self.read(at, units::whole_seconds(text.trim()))
                 {
                     if time.as_u64() < before {
-                        self.fault(at, format!("`{written}` ends before it begins: write 1s..5m"));
+                        self.fault(at, format!("the maximum in `{written}` is less than the minimum; write a range such as 1s..5m"));
                     }
                     before = time.as_u64();
                     self.put("restart", it.at, &[field], Node::number(at, time));
@@ -536,7 +536,7 @@ impl App<'_> {
         }
     }
 
-    /// How one version replaces another.
+    /// Expands the rolling update settings.
     fn update(&mut self) {
         let Some(update) = self.take("update") else { return };
         let instances = self.get("instances").and_then(|it| it.to_json().as_u64()).unwrap_or(1);
@@ -556,7 +556,7 @@ impl App<'_> {
                     Data::Bool(wanted) => {
                         self.put("update", it.at, &["labels", ROLLBACK], Node::text(at, wanted.to_string()));
                     }
-                    _ => self.fault(at, "`autoRollback` is true or false"),
+                    _ => self.fault(at, "`autoRollback` must be true or false"),
                 },
                 name => {
                     let label = if name == "deadline" { DEADLINE } else { MIN_LIVE };
@@ -570,7 +570,7 @@ impl App<'_> {
 }
 
 impl App<'_> {
-    /// `job: true`, or how it is run.
+    /// Expands `job: true` or a map of job options.
     fn job(&mut self) {
         let Some(job) = self.take("job") else { return };
         let at = job.node.at;
@@ -599,7 +599,7 @@ impl App<'_> {
 }
 
 impl App<'_> {
-    /// `data: /staging-db`, or how data are taken and given back.
+    /// Expands `data: /staging-db` or a map with dump and restore commands.
     fn data(&mut self) {
         let Some(data) = self.take("data") else { return };
         if data.node.as_written().is_some() {
@@ -615,11 +615,11 @@ impl App<'_> {
     }
 }
 
-/// A port of the short form.
+/// A port in short form.
 struct Port {
     name: String,
     at: Place,
-    /// Its number in the container; on the host's network, on the node.
+    /// The container port, or the host port on the host network.
     inside: u16,
     more: Vec<(&'static str, Node)>,
 }
@@ -641,7 +641,7 @@ impl Port {
     }
 }
 
-/// Puts something where nothing is yet; whether it did.
+/// Inserts `node` at `path` unless that is already set. Returns whether it did.
 pub(super) fn put_in(fields: &mut Vec<Field>, at: Place, path: &[&str], node: Node) -> bool {
     let [name, rest @ ..] = path else { return false };
     let index = fields.iter().position(|it| it.name == *name).unwrap_or_else(|| {
@@ -665,15 +665,15 @@ pub(super) fn put_in(fields: &mut Vec<Field>, at: Place, path: &[&str], node: No
     }
 }
 
-/// A field that a file or an app does not have, and what does instead.
+/// Reports an unsupported or unknown field.
 pub(super) fn refused(field: &Field, known: &[&str]) -> Fault {
     match INSTEAD.iter().find(|it| it.0 == field.name) {
-        Some((name, instead)) => Fault::new(field.at, format!("there is no `{name}` here")).hint(*instead),
+        Some((name, instead)) => Fault::new(field.at, format!("`{name}` is not supported here")).hint(*instead),
         None => unknown(field, known),
     }
 }
 
-/// A field that nobody knows.
+/// Reports an unknown field, suggesting the closest match.
 fn unknown(field: &Field, known: &[&str]) -> Fault {
     let fault = Fault::new(field.at, format!("unknown field `{}`", field.name)).void();
     match nearest(&field.name, known) {
@@ -682,7 +682,7 @@ fn unknown(field: &Field, known: &[&str]) -> Fault {
     }
 }
 
-/// One text, or a list of them.
+/// Reads a string or a list of strings.
 fn words(node: &Node) -> Vec<String> {
     let items = if let Data::List(items) = &node.data { &items[..] } else { std::slice::from_ref(node) };
     items.iter().filter_map(Node::as_written).map(str::to_owned).collect()
@@ -692,12 +692,12 @@ fn constraint(at: Place, words: &[&str]) -> Node {
     Node::list(at, words.iter().map(|it| Node::text(at, *it)).collect())
 }
 
-/// What the operator `IS` compares with.
+/// Returns whether the `IS` operator allows this character.
 const fn is_plain(it: u8) -> bool {
     it.is_ascii_alphanumeric() || matches!(it, b'_' | b'/' | b'.' | b'-')
 }
 
-/// A regular expression of exactly these texts.
+/// Returns a regular expression that matches exactly these strings.
 fn pattern(among: &[String]) -> String {
     const SPECIAL: &str = r"\.+*?()|[]{}^$";
     let escaped = |text: &String| -> String {

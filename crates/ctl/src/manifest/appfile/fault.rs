@@ -1,4 +1,4 @@
-//! What is wrong with a file, shown where it stands.
+//! Errors and warnings with source positions.
 
 mod keys;
 
@@ -6,25 +6,25 @@ use super::tree::{self, Place};
 use crate::error::{Error, Kind};
 use std::collections::BTreeSet;
 
-/// Longer lines are not shown.
+/// Source lines longer than this are not printed.
 const SHOWN_MAX: usize = 160;
 
-/// More faults are counted, not shown.
+/// Further errors are only counted.
 const FAULTS_MAX: usize = 20;
 
-/// One thing that is wrong.
+/// An error or warning at a position in a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Fault {
     pub(crate) at: Place,
     pub(crate) what: String,
-    /// What may be meant.
+    /// A suggested fix.
     pub(crate) hint: Option<String>,
-    /// It has no effect, as a mistyped field: whoever wants may go on without it.
+    /// The setting has no effect, like a misspelled field, so the user may choose to ignore it.
     pub(crate) is_void: bool,
 }
 
 impl Fault {
-    /// Rewrites a server's message about a file of this text in the file's own keys, unless it uses Marathon's fields.
+    /// Rewrites a server message using the app file's keys, unless the file uses Marathon's fields.
     pub(crate) fn in_terms_of(text: &str, message: &str) -> String {
         let uses_short_forms = tree::parse(text).is_ok_and(|it| keys::uses_short_forms(&it));
         if uses_short_forms { keys::in_file_terms(message) } else { message.to_owned() }
@@ -44,7 +44,7 @@ impl Fault {
         Self { is_void: true, ..self }
     }
 
-    /// In one line.
+    /// Formats the diagnostic on one line.
     pub(crate) fn line(&self, file: &str) -> String {
         let hint = self.hint.as_ref().map(|it| format!("; {it}")).unwrap_or_default();
         format!("{}: {}{hint}", self.place(file), self.what)
@@ -57,7 +57,7 @@ impl Fault {
         }
     }
 
-    /// The line it stands on, and below it a mark with what may be meant.
+    /// Returns the source line and a marker line with the hint.
     fn shown(&self, text: &str) -> Vec<String> {
         let Place { line, column, length } = self.at;
         let source = line.checked_sub(1).and_then(|it| text.lines().nth(it));
@@ -73,7 +73,7 @@ impl Fault {
     }
 }
 
-/// All that is wrong with a file of this text, as one error.
+/// Combines a file's diagnostics into one error.
 pub(crate) fn refuse(file: &str, text: &str, faults: &[Fault]) -> Error {
     let root = tree::parse(text).ok();
     let translated = faults.iter().map(|it| root.as_ref().map_or_else(|| it.clone(), |root| keys::translate(it, root)));
@@ -84,7 +84,7 @@ pub(crate) fn refuse(file: &str, text: &str, faults: &[Fault]) -> Error {
         let err = Error::new(Kind::Invalid, fault.what.clone()).at(fault.place(file));
         return fault.shown(text).into_iter().fold(err, Error::detail);
     }
-    let mut err = Error::new(Kind::Invalid, format!("{} things are wrong in {file}", faults.len()));
+    let mut err = Error::new(Kind::Invalid, format!("{} errors in {file}", faults.len()));
     for fault in faults.iter().take(FAULTS_MAX) {
         err = err.detail(format!("{}: {}", fault.place(file), fault.what));
         err = fault.shown(text).into_iter().fold(err, Error::detail);
@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fault_is_shown_where_it_stands() {
+    fn shows_source_line_and_marker() {
         let text = "apps:\n  web:\n\tinstnaces: 3\n";
         let at = Place { line: 3, column: 2, length: 9 };
         let fault = Fault::new(at, "unknown field `instnaces`").hint("did you mean `instances`?");

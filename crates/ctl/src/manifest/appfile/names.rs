@@ -1,114 +1,115 @@
-//! The names that a file knows beside Marathon's, and what each one says: for who reads files, for editors, and for the test
-//! that the documentation has them all.
+//! The app file's own keys and their descriptions, used by the parser, the help, the JSON Schema and the documentation
+//! test.
 
-/// A name and what it says.
+/// A key and its description.
 pub(crate) type Name = (&'static str, &'static str);
 
-/// What an app file has at its top.
+/// Top-level keys.
 pub(super) const FILE: &[Name] = &[
-    ("project", "The group that the apps are in: with `project: pay` the app `api` is `/pay/api`."),
-    ("defaults", "What every app has that does not say otherwise."),
+    ("project", "The group that contains the apps: with `project: pay`, the app `api` is `/pay/api`."),
+    ("defaults", "Default settings for every app."),
     ("apps", "The apps, by name."),
-    ("environments", "What is different somewhere: laid over the whole file by `--env NAME`, where null takes away."),
+    ("environments", "Overrides that `--env NAME` merges into the file; null removes a key."),
 ];
 
-/// Short forms of an app. `ports` is one where it is a map, `mem` and `disk` where they have a unit.
+/// An app's short forms. `ports` is one only as a map, and `mem` and `disk` only with a unit.
 pub(super) const APP: &[Name] = &[
-    ("image", "The image. The app is on a network of containers, unless `network` says otherwise."),
-    ("run", "What is run instead of the image's own command: a line for a shell, or a list of words."),
-    ("network", "`bridge`, `host`, or the name of one of Docker's networks."),
+    ("image", "The container image. The app uses bridge networking unless `network` is set."),
+    ("run", "Overrides the image's command: a shell command or a list of arguments."),
+    ("network", "`bridge`, `host`, or the name of a Docker network."),
     ("ports", "Ports by name: `http: 8080`, `dns: 53/udp`, or a map."),
     (
         "health",
-        "How instances are asked whether they are healthy: a path such as `/healthz`, a map, or a list of maps.",
+        "The health check: a path such as `/healthz`, a map, or a list of maps.",
     ),
-    ("volumes", "What is mounted, by name."),
-    ("place", "On which nodes instances go."),
-    ("update", "How one version replaces another."),
-    ("restart", "How launches are delayed after failures."),
-    ("job", "It runs to its end: `true` when it is deployed, or a map with its schedule."),
-    ("data", "The snapshot with which its new volumes begin, or a map that also says how its data are taken."),
+    ("volumes", "Volumes, by name."),
+    ("place", "Placement constraints."),
+    ("update", "Rolling update settings."),
+    ("restart", "The launch backoff after failures."),
+    ("job", "Makes the app a job that runs to completion: `true` to run it on deploy, or a map with a schedule."),
+    ("data", "The data snapshot that new volumes start from, or a map that also has dump and restore commands."),
     (
         "release",
-        "What is run to its end before each new version of the app, such as a migration: as `run`. If it fails, nothing is replaced.",
+        "A command that must finish before each new version rolls out, such as a migration; written like `run`. If \
+         it fails, no instance is replaced.",
     ),
 ];
 
-/// A port that has more to say than its number.
+/// The keys of a port.
 pub(super) const PORT: &[Name] = &[
-    ("port", "Its number in the container."),
-    ("host", "Its number on the node: 0 for any free port, `false` to keep it unpublished on a named network."),
+    ("port", "The container port."),
+    ("host", "The host port: 0 for any free port, `false` to keep it unpublished on a named network."),
     ("protocol", "`tcp`, `udp` or `udp,tcp`."),
-    ("service", "Its number for load balancers."),
-    ("labels", "Labels of the port."),
+    ("service", "The service port for load balancers."),
+    ("labels", "The port's labels."),
 ];
 
 /// A health check.
 pub(super) const HEALTH: &[Name] = &[
-    ("http", "The path that is asked for by HTTP."),
-    ("https", "The path that is asked for by HTTPS."),
-    ("tcp", "The port that is connected to, by name; `true` for the first one."),
-    ("command", "A line for a shell in the container; it succeeds with exit code 0."),
-    ("port", "The port that is asked, by name or number; the first one by default."),
-    ("every", "From one question to the next: `10s`."),
-    ("timeout", "An answer that takes longer is a failure."),
-    ("grace", "Failures do not count for so long after the start."),
-    ("delay", "From the start to the first question."),
-    ("fails", "So many failures in a row end the instance."),
+    ("http", "The path to request over HTTP."),
+    ("https", "The path to request over HTTPS."),
+    ("tcp", "The name of the port to connect to, or `true` for the first port."),
+    ("command", "A shell command to run in the container; exit code 0 means healthy."),
+    ("port", "The port to check, by name or number. Defaults to the first port."),
+    ("every", "The interval between checks: `10s`."),
+    ("timeout", "A check fails if it takes longer than this."),
+    ("grace", "How long failures are ignored after the start."),
+    ("delay", "The delay before the first check."),
+    ("fails", "The instance is killed after this many consecutive failures."),
 ];
 
 /// A volume.
 pub(super) const VOLUME: &[Name] = &[
-    ("path", "Where it is in the container."),
-    ("size", "A directory that is kept on the node and given to the instance's successor: `10GiB`."),
-    ("from", "A directory or file of the node."),
-    ("driver", "The plugin of Docker that has the volume of this name."),
-    ("secret", "One of the app's `secrets`, as a file."),
-    ("readOnly", "Whether the app may only read it."),
+    ("path", "The mount path in the container."),
+    ("size", "The size of a persistent volume on the node, which replacement instances reuse: `10GiB`."),
+    ("from", "A host directory or file to mount."),
+    ("driver", "The Docker volume plugin that provides the volume of this name."),
+    ("secret", "One of the app's `secrets`, mounted as a file."),
+    ("readOnly", "Whether to mount the volume read-only."),
 ];
 
-/// On which nodes instances go. A node is known by `hostname` and its attributes.
+/// Placement constraints, which refer to `hostname` or a node attribute.
 pub(super) const PLACE: &[Name] = &[
-    ("spread", "Instances are spread evenly over the values of this attribute."),
+    ("spread", "Spreads instances evenly over the values of this attribute."),
     ("unique", "No two instances share a value of this attribute."),
     ("together", "All instances share a value of this attribute."),
-    ("only", "Nodes with this value, or one of these: `{ rack: r1 }`."),
-    ("not", "Nodes without these values."),
-    ("max", "At most so many instances share a value: `{ rack: 2 }`."),
+    ("only", "Uses only nodes with this value, or one of these values: `{ rack: r1 }`."),
+    ("not", "Excludes nodes with these values."),
+    ("max", "The maximum number of instances per value: `{ rack: 2 }`."),
 ];
 
-/// How one version replaces another.
+/// Rolling update settings.
 pub(super) const UPDATE: &[Name] = &[
-    ("minHealthy", "So many instances stay healthy: `50%`, or a number."),
-    ("maxExtra", "So many may run beyond the wanted number: `25%`, or a number."),
-    ("deadline", "Without progress for so long the deployment has failed."),
-    ("autoRollback", "Whether a failed deployment is rolled back."),
-    ("minLive", "A new instance counts when it has lived for so long."),
+    ("minHealthy", "How many instances must stay healthy: `50%`, or a number."),
+    ("maxExtra", "How many instances may run above the desired count: `25%`, or a number."),
+    ("deadline", "The deployment fails if it makes no progress for this long."),
+    ("autoRollback", "Whether to roll back a failed deployment."),
+    ("minLive", "How long a new instance must stay up before it counts as healthy."),
 ];
 
-/// How launches are delayed after failures.
+/// The launch backoff.
 pub(super) const RESTART: &[Name] =
-    &[("backoff", "The first delay, and the longest: `1s..5m`."), ("factor", "Each delay is so many times the last.")];
+    &[("backoff", "The initial and maximum delay: `1s..5m`."), ("factor", "The factor by which the delay grows after each failure.")];
 
-/// How an app's data are taken, and with which it begins.
+/// Data snapshot settings.
 pub(super) const DATA: &[Name] = &[
-    ("snapshot", "The snapshot with which its new volumes begin: `/staging-db@latest`."),
-    ("dump", "A line for a shell in the container that writes the app's data to its output: `pg_dump app`."),
-    ("restore", "A line for a shell in the container that reads from its input what `dump` wrote: `psql app`."),
+    ("snapshot", "The snapshot that new volumes start from: `/staging-db@latest`."),
+    ("dump", "A shell command in the container that writes the app's data to stdout: `pg_dump app`."),
+    ("restore", "A shell command in the container that reads the output of `dump` from stdin: `psql app`."),
 ];
 
 /// A job.
 pub(super) const JOB: &[Name] = &[
-    ("schedule", "When it runs, as `cron` has it: `30 3 * * *`; when it is deployed, where there is none."),
-    ("zone", "Where it is so late: `Europe/Berlin`; in UTC by default."),
-    ("attempts", "A run has failed when so many tries have; one by default."),
-    ("timeout", "A try that takes longer has failed: `2h`; a day by default."),
+    ("schedule", "A cron schedule: `30 3 * * *`. Without one, the job runs when it is deployed."),
+    ("zone", "The schedule's time zone: `Europe/Berlin`. Defaults to UTC."),
+    ("attempts", "The number of attempts before a run fails. Defaults to one."),
+    ("timeout", "An attempt fails if it takes longer than this: `2h`. Defaults to one day."),
 ];
 
-/// Every table, and where its names stand.
+/// Returns every table with its heading.
 pub(crate) fn all() -> [(&'static str, &'static [Name]); 10] {
     [
-        ("The file:", FILE),
+        ("Top level:", FILE),
         ("An app:", APP),
         ("A port in `ports`:", PORT),
         ("`health`:", HEALTH),
@@ -121,7 +122,7 @@ pub(crate) fn all() -> [(&'static str, &'static [Name]); 10] {
     ]
 }
 
-/// The names of a table alone.
+/// Returns the keys of a table.
 pub(super) fn of(table: &[Name]) -> Vec<&'static str> {
     table.iter().map(|it| it.0).collect()
 }
@@ -131,11 +132,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_documentation_has_every_name() {
+    fn docs_list_every_key() {
         let docs = include_str!("../../../../../docs/app-file.md");
         for (_, table) in all() {
             for (name, _) in table {
-                assert!(docs.contains(&format!("`{name}`")), "docs/app-file.md does not name `{name}`");
+                assert!(docs.contains(&format!("`{name}`")), "the app file reference does not mention `{name}`");
             }
         }
     }

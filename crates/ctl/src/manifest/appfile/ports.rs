@@ -3,7 +3,7 @@
 use super::fault::Fault;
 use super::tree::{Field, Node};
 
-/// Whether an app with these fields, before its short forms are expanded, joins a named Docker network.
+/// Returns whether an unexpanded app joins a named Docker network.
 pub(super) fn is_on_named_network(fields: &[Field]) -> bool {
     let get = |name: &str| fields.iter().find(|it| it.name == name && !it.node.is_null()).map(|it| &it.node);
     match (get("network"), get("networks").map(Node::to_json)) {
@@ -15,7 +15,7 @@ pub(super) fn is_on_named_network(fields: &[Field]) -> bool {
     }
 }
 
-/// A warning for each port of the short form that stays unpublished although the file does not ask for that.
+/// Returns a warning for each short-form port that is implicitly unpublished.
 pub(super) fn unpublished(app: &Node) -> Vec<Fault> {
     if !is_on_named_network(app.fields().unwrap_or_default()) {
         return Vec::new();
@@ -35,7 +35,7 @@ pub(super) fn unpublished(app: &Node) -> Vec<Fault> {
         } else {
             format!("write `{name}: {{ port: {number}, host: 0{protocol} }}`")
         };
-        // $PORT is the node's number of the first port once that port is published.
+        // Once the first port is published, $PORT is its host port.
         let variable = if n == 0 && number != "0" && !sets_port_variable {
             format!(" (and set `PORT: {number}` in `env` if the app listens on $PORT)")
         } else {
@@ -54,7 +54,7 @@ mod tests {
     use crate::manifest::appfile::{Wish, check, read, shorten};
     use serde_json::{Value, json};
 
-    /// The warnings and the port mappings of an app with these fields.
+    /// Returns the warnings and port mappings of an app with these fields.
     fn read_app(fields: &str) -> (Vec<String>, Value) {
         let (apps, faults) = read(&format!("apps: {{ web: {{ image: x, {fields} }} }}"), &Wish::default());
         assert_eq!((faults, check(&apps[0])), (vec![], vec![]), "{fields}");
@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn the_suggested_port_is_published_and_keeps_its_protocol() {
+    fn suggested_fix_publishes_port_and_keeps_protocol() {
         for (port, expect) in [
             ("8000", json!({ "name": "p", "containerPort": 8000, "hostPort": 0 })),
             ("\"53/udp,tcp\"", json!({ "name": "p", "containerPort": 53, "hostPort": 0, "protocol": "udp,tcp" })),

@@ -1,11 +1,11 @@
-//! The job that is run before each new version of an app.
+//! Generates the release job, which runs before each new version of an app.
 
 use super::expand::{expand, put_in};
 use super::fault::Fault;
 use super::tree::{Data, Field, Node, Place};
 use wire::definition::{APP_ONLY_PARAMETERS, ReleaseCommand};
 
-/// What is the app's alone: how it is found, asked and replaced, and what it keeps.
+/// Fields that the job does not inherit from the app.
 const OWN: [&str; 11] = [
     "args",
     "cmd",
@@ -20,11 +20,11 @@ const OWN: [&str; 11] = [
     "upgradeStrategy",
 ];
 
-/// Makes a job of an app's `release`: of its image, with its environment, and nothing that others ask of it. The app depends
-/// on the job, and so comes when that has ended well.
+/// Creates the job for an app's `release` command, with the app's image and environment but no ports. The app depends
+/// on the job, so it rolls out after the job succeeds.
 ///
-/// The app also gets the command as a label, from which servers generate the job themselves. The job in the request is for
-/// servers that ignore the label.
+/// The app also gets the command as a label, from which servers generate the job themselves. The job in the request is
+/// for servers that ignore the label.
 pub(super) fn release(app: &mut Node, id: &str, release: &Field, faults: &mut Vec<Fault>) -> Node {
     let (job, at) = (job(app, release, faults), release.at);
     if let Data::Map(fields) = &mut app.data {
@@ -58,7 +58,7 @@ pub(super) fn job(app: &Node, command: &Field, faults: &mut Vec<Fault>) -> Node 
         && !words.is_empty()
         && let Some(docker) = inside(&mut fields, "container").and_then(|it| inside(it, "docker"))
     {
-        // What is run in place of the app is no argument of it.
+        // The command replaces the image's entrypoint instead of being passed to it.
         let program = words.remove(0).as_written().unwrap_or_default().to_owned();
         set_program(docker, at, program);
     }
@@ -68,14 +68,14 @@ pub(super) fn job(app: &Node, command: &Field, faults: &mut Vec<Fault>) -> Node 
     expand(Node::new(at, Data::Map(fields)), faults)
 }
 
-/// Reads a release command; `expand` reports one that is neither a line nor a list of words.
+/// Parses a release command. `expand` reports one that is neither a string nor a list.
 fn parse_command(node: &Node) -> Option<ReleaseCommand> {
     let Data::List(words) = &node.data else { return Some(ReleaseCommand::Shell(node.as_written()?.to_owned())) };
     let words: Option<Vec<String>> = words.iter().map(|it| it.as_written().map(str::to_owned)).collect();
     words.map(ReleaseCommand::Exec)
 }
 
-/// Leaves out the Docker parameters with which a job would receive the app's traffic, or collide with its container.
+/// Removes the Docker parameters that would route the app's traffic to the job or collide with the app's container.
 fn leave_out_app_parameters(docker: &mut Node) {
     let Data::Map(fields) = &mut docker.data else { return };
     let Some(Data::List(parameters)) = fields.iter_mut().find(|it| it.name == "parameters").map(|it| &mut it.node.data)
@@ -86,7 +86,7 @@ fn leave_out_app_parameters(docker: &mut Node) {
         .retain(|it| it.get("key").and_then(Node::as_written).is_none_or(|it| !APP_ONLY_PARAMETERS.contains(&it)));
 }
 
-/// Leaves out the volumes that an instance keeps, and the directories that are mounted from them.
+/// Removes persistent volumes and their mounts.
 fn leave_out_kept(volumes: &mut Node) {
     let Data::List(items) = &mut volumes.data else { return };
     let is_kept = |it: &Node| it.get("persistent").is_some();
@@ -95,13 +95,13 @@ fn leave_out_kept(volumes: &mut Node) {
     items.retain(|it| !is_kept(it) && path(it, "hostPath").is_none_or(|it| !kept.contains(&it)));
 }
 
-/// Has a container run this program, whatever its image says.
+/// Overrides the image's entrypoint.
 fn set_program(docker: &mut Vec<Field>, at: Place, program: String) {
     let program = Node::map(at, [("key", Node::text(at, "entrypoint")), ("value", Node::text(at, program))]);
     add(docker, at, "parameters", program);
 }
 
-/// Adds something to a list, which is made where there is none.
+/// Appends to a list, creating it if needed.
 fn add(fields: &mut Vec<Field>, at: Place, name: &str, item: Node) {
     match fields.iter_mut().find(|it| it.name == name).map(|it| &mut it.node.data) {
         Some(Data::List(there)) => there.push(item),
@@ -109,7 +109,7 @@ fn add(fields: &mut Vec<Field>, at: Place, name: &str, item: Node) {
     }
 }
 
-/// The fields of an object in these.
+/// Returns the fields of the nested map `name`.
 fn inside<'a>(fields: &'a mut [Field], name: &str) -> Option<&'a mut Vec<Field>> {
     let field = fields.iter_mut().find(|it| it.name == name)?;
     if let Data::Map(fields) = &mut field.node.data { Some(fields) } else { None }

@@ -28,15 +28,15 @@ const KEYS: [(&str, &str); 20] = [
     ("container.docker.image", "image"),
 ];
 
-/// Messages that need more than a renamed field, by how they begin.
+/// Messages that need more than a renamed field, by prefix.
 const MESSAGES: [(&str, &str); 3] = [
     ("must be an absolute path, or, as hostPath", "must be an absolute path"),
-    ("MAX_PER requires", "must be a whole number, at least 1"),
+    ("MAX_PER requires", "must be an integer of at least 1"),
     ("AppDefinition must either contain", "the app needs an `image`, or a command in `run`"),
 ];
 
-/// Rewrites a fault of the form `/marathon/path: message`. Faults about fields that the file spells in Marathon's way, and
-/// all other faults, are returned unchanged.
+/// Rewrites a diagnostic of the form `/marathon/path: message`. Returns other diagnostics unchanged, including those
+/// about fields that the file writes in Marathon's form.
 pub(super) fn translate(fault: &Fault, root: &Node) -> Fault {
     let Some((path, message)) = fault.what.strip_prefix('/').and_then(|it| it.split_once(": ")) else {
         let what = reworded(&fault.what).filter(|_| uses_short_forms(root)).unwrap_or(&fault.what).to_owned();
@@ -81,7 +81,7 @@ pub(super) fn uses_short_forms(root: &Node) -> bool {
     root.get("image").is_some() || root.get("apps").is_some_and(|it| it.fields().is_some())
 }
 
-/// The keys that lead to what is written at a position, and its value.
+/// Returns the key path and the value at a position.
 fn find(node: &Node, at: Place) -> Option<(Vec<&str>, &Node)> {
     let inner = match &node.data {
         Data::Map(fields) => fields.iter().find_map(|field| {
@@ -109,7 +109,7 @@ fn within_app<'a, 'b>(keys: &'a [&'b str]) -> &'a [&'b str] {
 mod tests {
     use crate::manifest::appfile::{Fault, Wish, check, read, refuse};
 
-    /// What `ekiden validate` prints for a file.
+    /// Returns the output of `ekiden validate` for a file.
     fn validate(text: &str) -> String {
         let (apps, faults) = read(text, &Wish::default());
         assert_eq!(faults, [], "{text}");
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_the_keys_of_the_file() {
+    fn errors_use_app_file_keys() {
         for (fields, expect) in [
             ("run: ''", "run: must not be empty"),
             ("ports: { http: { port: 80, host: 99999 } }", "ports.http.host: must be 65535 or less"),
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_that_apps_inherit_is_printed_once() {
+    fn inherited_error_is_printed_once() {
         let printed = validate("defaults: { image: x, mem: 1MiB }\napps: { a: {}, b: {}, c: {} }\n");
         assert_eq!(printed.matches("must be 6 (MiB) or more").count(), 1, "{printed}");
     }
