@@ -1,7 +1,7 @@
-//! One question by HTTP, plain or by TLS, on a connection of its own: what health checks and fetches have in common.
+//! A minimal HTTP(S) client for health checks and fetches. Each request uses its own connection.
 //!
-//! Whoever asks says where the question goes, and it goes nowhere else: no proxy is looked for, no name is resolved, and
-//! a redirect is an answer.
+//! The caller supplies the connection, so a request cannot go elsewhere: the client uses no proxy, resolves no names
+//! and does not follow redirects.
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Empty};
@@ -24,34 +24,34 @@ use tokio_rustls::rustls::{
     WantsVerifier, version,
 };
 
-/// Why a question was not answered.
+/// A failed request.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    /// Nobody can be called so.
-    #[error("'{0}' is no name of a server")]
+    /// The host is not a valid TLS server name.
+    #[error("'{0}' is not a valid server name")]
     Name(String),
-    /// The two ends did not come to an agreement, or the certificate does not do.
-    #[error("no TLS with it")]
+    /// The handshake or certificate verification failed.
+    #[error("TLS handshake failed")]
     Tls(#[source] io::Error),
-    /// The question cannot be written down.
-    #[error("it cannot be asked for")]
+    /// The request could not be built.
+    #[error("invalid HTTP request")]
     Request(#[from] hyper::http::Error),
-    /// What came back was no HTTP, or broke off.
+    /// The response was malformed or truncated.
     #[error(transparent)]
     Http(#[from] hyper::Error),
 }
 
 type Builder<Step> = ConfigBuilder<ClientConfig, Step>;
 
-/// How the other end of a TLS connection is verified. Clones share everything.
+/// TLS verification settings. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Tls(TlsConnector);
 
 impl Tls {
-    /// By the CAs of the internet, and these.
+    /// Verifies servers against the public CAs and `authorities`.
     ///
     /// # Errors
-    /// A certificate that cannot be used.
+    /// Fails if a certificate is invalid.
     pub(crate) fn verifying(authorities: Vec<CertificateDer<'static>>) -> Result<Self, TlsError> {
         let mut roots = RootCertStore { roots: webpki_roots::TLS_SERVER_ROOTS.to_vec() };
         for authority in authorities {
@@ -60,7 +60,7 @@ impl Tls {
         Ok(Self::with(|it| it.with_root_certificates(roots)))
     }
 
-    /// Not at all: it is enough that nobody reads along.
+    /// Encrypts the connection but skips certificate verification.
     pub(crate) fn trusting_anybody() -> Self {
         let anybody = Arc::new(Anybody(ring::default_provider()));
         Self::with(|it| it.dangerous().with_custom_certificate_verifier(anybody))
@@ -69,41 +69,39 @@ impl Tls {
     fn with(verify: impl FnOnce(Builder<WantsVerifier>) -> Builder<WantsClientCert>) -> Self {
         let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
             .with_protocol_versions(&[&version::TLS13, &version::TLS12])
-            .expect("the provider has both");
+            .expect("the provider supports TLS 1.2 and 1.3");
         let mut config = verify(builder).with_no_client_auth();
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
         Self(TlsConnector::from(Arc::new(config)))
     }
 }
 
-/// What is asked.
+/// A `GET` request.
 pub(crate) struct Question<'a> {
-    /// How the server is verified, where it is asked by TLS.
+    /// TLS settings, or `None` for plain HTTP.
     pub(crate) tls: Option<&'a Tls>,
-    /// What the server is called: a name or an address, without brackets.
+    /// Host name or IP address, without brackets.
     pub(crate) host: &'a str,
-    /// The same as the request names it, with its port where it is not the scheme's own.
+    /// The `Host` header, including the port unless it is the scheme's default.
     pub(crate) authority: &'a str,
     /// Path and query.
     pub(crate) target: &'a str,
 }
 
-/// An answer; its body comes piece by piece. Dropping it ends the connection.
+/// A response with a streaming body. Dropping it closes the connection.
 pub(crate) struct Answer {
-    /// Its status.
     pub(crate) status: StatusCode,
-    /// Its headers.
     pub(crate) headers: HeaderMap,
     body: Incoming,
     _connection: Aborted,
 }
 
 impl Answer {
-    /// The next piece of the body; nothing at its end.
+    /// Returns the next chunk of the body, or `None` at the end.
     pub(crate) async fn chunk(&mut self) -> Result<Option<Bytes>, Error> {
         loop {
             let Some(frame) = self.body.frame().await.transpose()? else { return Ok(None) };
-            // Trailers are passed over.
+            // Skip trailers.
             if let Ok(data) = frame.into_data() {
                 return Ok(Some(data));
             }
@@ -111,7 +109,7 @@ impl Answer {
     }
 }
 
-/// Asks whoever is at the other end of this connection, by `GET`. Has no deadline of its own.
+/// Sends a `GET` request over `stream`. The caller must apply a timeout.
 pub(crate) async fn get<S>(stream: S, question: &Question<'_>) -> Result<Answer, Error>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -142,7 +140,7 @@ where
     Ok(Answer { status: head.status, headers: head.headers, body, _connection: connection })
 }
 
-/// A connection that ends with the question, however that ends.
+/// Aborts the connection task on drop.
 struct Aborted(JoinHandle<Result<(), hyper::Error>>);
 
 impl Drop for Aborted {
@@ -151,7 +149,7 @@ impl Drop for Aborted {
     }
 }
 
-/// Takes every certificate.
+/// Accepts any certificate.
 #[derive(Debug)]
 struct Anybody(CryptoProvider);
 

@@ -1,6 +1,6 @@
-//! The Consul agent of a machine, asked through `consulrs`. What that crate lacks or gets wrong is boxed in here, and what it
-//! brings along: deadlines, a client of our own making, the HTTP stack of yesterday, and the list, which it cannot decode
-//! once a service has an address.
+//! A client for the node's Consul agent, built on `consulrs`. It adds timeouts and a custom HTTP client, and isolates
+//! that crate's outdated HTTP stack. It also decodes the service list itself, because `consulrs` fails on services that
+//! have an address.
 
 mod tls;
 
@@ -18,10 +18,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// A request that takes longer has failed.
+/// Timeout for each request.
 const DEADLINE: Duration = Duration::from_secs(3);
 
-/// How the node's Consul agent is reached.
+/// Connection settings for the node's Consul agent.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Config {
     /// `http://host:port` or `https://host:port`.
@@ -35,62 +35,62 @@ pub struct Config {
 }
 
 impl std::fmt::Debug for Config {
-    /// Without the token.
+    /// Omits the token.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Config").field("address", &self.address).field("ca_file", &self.ca_file).finish_non_exhaustive()
     }
 }
 
-/// An entry of the Consul agent, without its id.
+/// A Consul service registration, without its ID.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Service {
-    /// The name, which many entries may have.
+    /// The service name, which many registrations may share.
     pub name: String,
     /// Tags.
     pub tags: Vec<String>,
-    /// Where it is reached.
+    /// The service's address.
     pub address: String,
-    /// Where it is reached.
+    /// The service's port.
     pub port: u16,
-    /// Names and values for whoever reads the entry.
+    /// Key-value metadata.
     pub meta: BTreeMap<String, String>,
 }
 
-/// Why the Consul agent cannot be asked, or did not do it.
+/// An error from the Consul client.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A CA, certificate or key file cannot be used.
     #[error("cannot use {}", path.display())]
     TlsFile {
-        /// Which file.
+        /// The file's path.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
-    /// No client can be made of this.
-    #[error("cannot make a client")]
+    /// The HTTP client could not be built.
+    #[error("cannot create the HTTP client")]
     Client(#[source] Box<dyn std::error::Error + Send + Sync>),
-    /// It could not be asked, or refused.
+    /// The request failed or was rejected.
     #[error(transparent)]
     Refused(Box<dyn std::error::Error + Send + Sync>),
-    /// It did not answer in time.
-    #[error("no answer within {} s", DEADLINE.as_secs())]
+    /// The request timed out.
+    #[error("no response within {} s", DEADLINE.as_secs())]
     Late,
-    /// A name that must not become a part of a path.
-    #[error("'{0}' is not a name to ask for")]
+    /// The name is not safe to use in a URL path.
+    #[error("'{0}' is not a valid Consul name or ID")]
     Id(String),
 }
 
-/// A Consul agent.
+/// A client for one Consul agent.
 pub struct Client {
     client: ConsulClient,
 }
 
 impl Client {
-    /// The Consul agent at an address, whether it is there or not.
+    /// Creates a client without connecting.
     ///
     /// # Errors
-    /// A CA, certificate or key file cannot be used.
+    /// Fails if a CA, certificate or key file cannot be used.
     pub fn new(config: &Config) -> Result<Self, Error> {
         Self::with_system_cas(config, tls::system_cas)
     }
@@ -101,7 +101,7 @@ impl Client {
     ) -> Result<Self, Error> {
         let http = reqwest::Client::builder()
             .use_rustls_tls()
-            // A proxy for the outside has no business between two processes of one machine.
+            // The agent is local, so ignore proxy settings.
             .no_proxy()
             .connect_timeout(DEADLINE)
             .timeout(DEADLINE)
@@ -120,10 +120,10 @@ impl Client {
         Ok(Self { client: ConsulClient { http, settings } })
     }
 
-    /// Every entry by its id, also those of others.
+    /// Returns all of the agent's services by ID, including those not registered by Ekiden.
     ///
     /// # Errors
-    /// It could not be asked.
+    /// Fails if the request fails.
     pub async fn services(&self) -> Result<HashMap<String, Service>, Error> {
         let middleware = self.client.middle(None);
         let answer = async {
@@ -134,10 +134,10 @@ impl Client {
         Ok(services.into_iter().map(|(id, it)| (id, it.service())).collect())
     }
 
-    /// Writes an entry, new or over an old one.
+    /// Creates or replaces a registration.
     ///
     /// # Errors
-    /// It could not be asked, or refused.
+    /// Fails if the request fails or is rejected.
     pub async fn register(&self, id: &str, service: Service) -> Result<(), Error> {
         let mut request = RegisterServiceRequest::builder();
         request
@@ -151,23 +151,24 @@ impl Client {
         within_deadline(answer).await.map(drop)
     }
 
-    /// Deletes an entry; one that is not there is no failure.
+    /// Removes a registration. Succeeds if it does not exist.
     ///
     /// # Errors
-    /// It could not be asked, or refused.
+    /// Fails if the request fails or is rejected.
     pub async fn deregister(&self, id: &str) -> Result<(), Error> {
-        // Ours have nothing that would need escaping, and others' are not ours.
+        // Our IDs never need escaping, and we never remove other IDs.
         match within_deadline(consulrs::service::deregister(&self.client, in_path(id)?, None)).await {
-            // Newer versions of Consul answer 404 where there is no such entry.
+            // Newer Consul versions return 404 for an unknown ID.
             Err(Error::Refused(error)) if says_404(&*error) => Ok(()),
             result => result.map(drop),
         }
     }
 
-    /// The nodes whose own agents are dead: Consul names nothing on them to anybody, and keeps what they told for three days.
+    /// Returns the nodes whose Consul agents have failed. Consul excludes their services from discovery but keeps the
+    /// registrations for three days.
     ///
     /// # Errors
-    /// It could not be asked.
+    /// Fails if the request fails.
     pub async fn dead_nodes(&self) -> Result<BTreeSet<String>, Error> {
         let middleware = self.client.middle(None);
         let answer = async { ListCritical.with_middleware(&middleware).exec(self.client.http()).await?.parse() };
@@ -175,10 +176,10 @@ impl Client {
         Ok(checks.into_iter().filter(|it| it.check_id == "serfHealth").map(|it| it.node).collect())
     }
 
-    /// The nodes that are at one of these addresses.
+    /// Returns the nodes that have one of `addresses`.
     ///
     /// # Errors
-    /// It could not be asked.
+    /// Fails if the request fails.
     pub async fn nodes_at(&self, addresses: &BTreeSet<&str>) -> Result<BTreeSet<String>, Error> {
         let middleware = self.client.middle(None);
         let answer = async { ListNodes.with_middleware(&middleware).exec(self.client.http()).await?.parse() };
@@ -186,10 +187,10 @@ impl Client {
         Ok(nodes.into_iter().filter(|it| addresses.contains(it.address.as_str())).map(|it| it.node).collect())
     }
 
-    /// What the agent calls its node.
+    /// Returns the agent's node name.
     ///
     /// # Errors
-    /// It could not be asked.
+    /// Fails if the request fails.
     pub async fn node(&self) -> Result<String, Error> {
         let middleware = self.client.middle(None);
         let answer = async { Myself.with_middleware(&middleware).exec(self.client.http()).await?.parse() };
@@ -197,23 +198,23 @@ impl Client {
         Ok(it.config.node_name)
     }
 
-    /// What the catalog has of a node, by the entries' ids; none if it has no such node, or the token may not read it.
+    /// Returns a node's catalog services by ID, or `None` if the node is unknown or the token cannot read it.
     ///
     /// # Errors
-    /// It could not be asked.
+    /// Fails if the request fails.
     pub async fn services_of(&self, node: &str) -> Result<Option<HashMap<String, Service>>, Error> {
         let (middleware, node) = (self.client.middle(None), in_path(node)?.to_owned());
         let answer = async { OfNode { node }.with_middleware(&middleware).exec(self.client.http()).await?.parse() };
-        // Null where there is no such node.
+        // Consul returns `null` for an unknown node.
         let known: Option<KnownNode> = within_deadline(answer).await?;
         let listed = known.map(|it| it.services.unwrap_or_default());
         Ok(listed.map(|it| it.into_iter().map(|(id, it)| (id, it.service())).collect()))
     }
 
-    /// Deletes an entry from the catalog, which the agent of a dead node cannot.
+    /// Removes a service directly from the catalog, for a node whose agent has failed.
     ///
     /// # Errors
-    /// It could not be asked, or refused.
+    /// Fails if the request fails or is rejected.
     pub async fn strike(&self, node: &str, id: &str) -> Result<(), Error> {
         let mut request = DeregisterEntityRequest::builder();
         request.service_id(id);
@@ -221,7 +222,7 @@ impl Client {
     }
 }
 
-/// A name that goes into a path as it is.
+/// Checks that `name` can be used in a URL path without escaping.
 fn in_path(name: &str) -> Result<&str, Error> {
     let is_plain = !name.is_empty() && name.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_.".contains(&it));
     if is_plain && !name.starts_with('.') { Ok(name) } else { Err(Error::Id(name.to_owned())) }
@@ -241,7 +242,8 @@ fn says_404(error: &(dyn std::error::Error + 'static)) -> bool {
     std::iter::successors(Some(error), |it| it.source()).any(|it| it.to_string().contains("404"))
 }
 
-/// `GET /v1/agent/services`, decoded as Consul answers it: `consulrs` takes `TaggedAddresses` for a map of texts.
+/// `GET /v1/agent/services`. Replaces the `consulrs` endpoint, which wrongly decodes `TaggedAddresses` as a map of
+/// strings.
 #[derive(Debug)]
 struct ListServices;
 
@@ -277,7 +279,7 @@ impl Endpoint for ListCritical {
     }
 }
 
-/// A check that fails.
+/// A failing check.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Critical {
@@ -304,7 +306,6 @@ impl Endpoint for ListNodes {
     }
 }
 
-/// A node of the catalog.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct ListedNode {
@@ -330,7 +331,6 @@ impl Endpoint for Myself {
     }
 }
 
-/// What an agent tells of itself.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Agent {
@@ -363,14 +363,13 @@ impl Endpoint for OfNode {
     }
 }
 
-/// What the catalog has of a node.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct KnownNode {
     services: Option<HashMap<String, Listed>>,
 }
 
-/// One entry in Consul's answer. Lists and maps may be `null`.
+/// A service in a Consul response. Lists and maps may be `null`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 struct Listed {
@@ -398,7 +397,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn consuls_list_is_decoded_with_its_nulls() {
+    fn decodes_service_list_with_nulls() {
         let text = r#"{"db": {"ID": "db", "Service": "db", "Tags": null, "Meta": null, "Port": 5432, "Address": "",
             "TaggedAddresses": {"lan_ipv4": {"Address": "10.0.0.1", "Port": 80}}, "Weights": {"Passing": 1}}}"#;
         let mut services: HashMap<String, Listed> = serde_json::from_str(text).unwrap();
@@ -408,15 +407,15 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_not_printed() {
+    fn debug_output_omits_token() {
         let config = Config { address: "http://a:8500".into(), token: Some("s3cret".into()), ..Config::default() };
         assert!(!format!("{config:?}").contains("s3cret"));
     }
 
     #[test]
-    fn a_404_is_found_among_the_causes() {
+    fn finds_404_in_error_chain() {
         #[derive(Debug, thiserror::Error)]
-        #[error("cannot ask")]
+        #[error("request failed")]
         struct Outer(#[source] std::io::Error);
         assert!(says_404(&Outer(std::io::Error::other("answered 404 Not Found"))));
         assert!(!says_404(&Outer(std::io::Error::other("answered 500"))));

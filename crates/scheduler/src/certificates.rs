@@ -1,4 +1,4 @@
-//! Certificates for those who are invited, and for those whose own is getting old.
+//! Issues certificates to joining servers and agents, and renews those that are about to expire.
 
 mod tokenless;
 
@@ -18,19 +18,19 @@ use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-/// So many may wait for a certificate; whoever comes then is hung up on. Anybody may come, with nothing.
+/// Limit on waiting requests, which may be unauthenticated. Further connections are closed.
 const WAITING_MAX: usize = 256;
 
-/// So many are answered at once: each may wait for the disk, on one of the few threads that may.
+/// Concurrency limit. Each request may occupy one of the few blocking threads with disk I/O.
 const ANSWERED_AT_ONCE: usize = 2;
 
-/// Who wants a certificate takes the answer in this time.
+/// Timeout for sending the response.
 const TAKEN_WITHIN: Duration = Duration::from_secs(10);
 
 /// How long an applicant without a join token waits for the cluster to confirm that it has a leader.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Answers those who want a certificate. A clone is the same one.
+/// Handles certificate requests. Clones share state.
 #[derive(Clone)]
 pub struct Certifier {
     member: Identity,
@@ -42,14 +42,14 @@ pub struct Certifier {
 }
 
 impl Certifier {
-    /// Creates a server's certifier. `listed` has the IDs of the other servers in its static list.
+    /// Creates a server's certificate issuer. `listed` has the IDs of the other servers in its static list.
     pub fn new(member: Identity, control: Control, enrollment: Enrollment, listed: BTreeSet<u64>) -> Self {
         let rules = Arc::new(Rules { enrollment, cluster: member.subject().cluster.clone(), listed });
         let [waiting, turns] = [WAITING_MAX, ANSWERED_AT_ONCE].map(|it| Arc::new(Semaphore::new(it)));
         Self { member, control, rules, waiting, turns, last_refused: Arc::default() }
     }
 
-    /// Answers somebody who says this.
+    /// Handles one certificate request.
     pub async fn answer(&self, application: Application, stream: Stream) {
         let Ok(_place) = self.waiting.try_acquire() else { return };
         if let Claim::Tokenless(applicant) = &application.claim {
@@ -61,7 +61,7 @@ impl Certifier {
         let (from, shown) = (stream.peer_addr().ok(), stream.subject());
         let known = self.member.believes();
         if matches!(application.claim, Claim::Keys) && stream.believes().iter().any(|it| !known.contains(it)) {
-            // Who asks has an authority that this member lacks.
+            // The caller trusts a CA that this server does not have.
             self.control.hub().vault().missing().notify_one();
         }
         let answered = {
@@ -77,10 +77,10 @@ impl Certifier {
             grant.members = state.members().iter().map(|(id, it)| (*id, it.link.clone())).collect();
         }
         match &answer {
-            Ok(grant) if grant.certificate.is_empty() => tracing::debug!(?from, "gave its keys"),
+            Ok(grant) if grant.certificate.is_empty() => tracing::debug!(?from, "sent the cluster keys"),
             Ok(grant) => {
                 let subject = grant.subject().map(|it| it.role.to_string());
-                tracing::info!(?from, subject, "gave a certificate");
+                tracing::info!(?from, subject, "issued a certificate");
             }
             Err(reason) => self.log_denial(from, reason),
         }
@@ -134,7 +134,7 @@ impl Certifier {
     fn log_denial(&self, from: Option<SocketAddr>, reason: &str) {
         let mut last = self.last_refused.lock().unwrap_or_else(PoisonError::into_inner);
         if last.as_str() != reason {
-            tracing::warn!(?from, reason, "gave no certificate");
+            tracing::warn!(?from, reason, "denied a certificate request");
             reason.clone_into(&mut last);
         }
     }

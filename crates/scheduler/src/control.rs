@@ -1,7 +1,7 @@
-//! The control plane of one member: what the REST surface may ask, and the leader's office.
+//! A server's control plane: the interface that the REST API calls, and the leader loop.
 //!
-//! The office is the shell around [`Leader`]: while this member leads, it feeds events, signs of life and time to the
-//! pure core and proposes what that asks for. It also tells the agents' sessions which of them have news.
+//! The leader loop is the I/O shell around [`Leader`]. It feeds events, heartbeats and time to that pure core and
+//! proposes the commands it returns. It also notifies agent sessions of changes.
 
 use crate::hub::Hub;
 use crate::leader::{Ask, Beginning, Leader};
@@ -37,28 +37,28 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 use tokio::sync::{mpsc, oneshot};
 
-/// How often the leader judges its nodes and looks at its timers.
+/// How often the leader checks node liveness and timers.
 const TICK: Duration = Duration::from_millis(100);
 
-/// So much of what a command inside of a container is told may wait for the way to its agent.
+/// Capacity of the queue of exec input waiting to be sent to the agent.
 const WORDS_WAITING_MAX: usize = 16;
 
-/// How often a member that does not lead looks at those who dialled and said nothing.
+/// How often a follower checks for idle connections.
 const LOOK_ROUND: Duration = Duration::from_secs(1);
 
-/// An agent that was asked something says something in this time, or is hung up on.
+/// The connection is closed if an agent sends nothing for this long after a query.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(15);
 
-/// A member that is offered leadership and does not take it in this time is not there.
+/// Timeout for a leadership transfer.
 const HAND_OVER_MAX: Duration = Duration::from_secs(3);
 
-/// A cluster that was just founded has said who its members are in this time.
+/// How long to wait for a newly bootstrapped cluster to record its servers.
 const FOUNDED_WITHIN: Duration = Duration::from_secs(5);
 
-/// A disk that takes longer to say how full it is, hangs.
+/// Timeout for reading disk usage.
 const DISK_ANSWERS_WITHIN: Duration = Duration::from_secs(1);
 
-/// A handle to one member's control plane. A clone is the same one.
+/// A handle to one server's control plane. Clones share state.
 #[derive(Clone)]
 pub struct Control {
     inner: Arc<Inner>,
@@ -67,30 +67,29 @@ pub struct Control {
 struct Inner {
     replica: Handle<State>,
     id: u64,
-    /// Where this member's log is.
+    /// The directory that holds the Raft log.
     data_dir: PathBuf,
     beginning: Beginning,
-    /// The members that it knew when it started, itself among them.
+    /// The servers known at startup, including this one.
     known: BTreeMap<u64, Member>,
-    /// The agents' sessions.
     hub: Hub,
-    /// The silent nodes that this member does not give up, while it leads.
+    /// Unresponsive nodes that the circuit breaker keeps this leader from marking lost.
     held: Mutex<Option<Held>>,
     metrics: Metrics,
 }
 
-/// Why an office closed.
+/// Why the leader loop exited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Left {
-    /// Another member leads, or nobody.
+    /// This server is no longer the leader.
     Deposed,
     /// The replica has stopped.
     Stopped,
 }
 
 impl Control {
-    /// A control plane on a running replica; its office opens as soon as the replica leads.
-    /// A node whose agent is silent for `loss_after_ms` is given up. The log is in `data_dir`.
+    /// Creates the control plane for a running replica whose log is in `data_dir`. `loss_after_ms` is the heartbeat
+    /// timeout for nodes.
     pub fn new(
         replica: Handle<State>,
         (beginning, data_dir): (Beginning, PathBuf),
@@ -110,16 +109,16 @@ impl Control {
         Self { inner: Arc::new(inner) }
     }
 
-    /// Serves as the leader's office whenever this member leads; until the replica stops. A leader that was deposed
-    /// without its knowledge steps down after at most `step_down`. Until `upgrade_deadline`, nodes that were registered by a
-    /// release without certificates are not marked lost before their agents have connected.
+    /// Runs the leader loop whenever this server is the leader, until the replica stops. `step_down` bounds how long a
+    /// deposed leader takes to notice. Until `upgrade_deadline`, nodes that were registered by a release without
+    /// certificates are not marked lost before their agents have connected.
     pub async fn run(self, settings: Settings, tick: Duration, step_down: Duration, upgrade_deadline: Option<Instant>) {
         let mut seen = self.inner.replica.watch();
         loop {
             let status = seen.borrow_and_update().status;
             self.hub().know(links(&self.members()));
             if status.leading {
-                tracing::info!("this member leads");
+                tracing::info!("this server became the leader");
                 self.hub().sessions(|it| it.take_office(self.hub().clock()));
                 // Releases with certificates record the servers in the state right after the first election.
                 let is_upgrade = self.local().members().is_empty() && self.local().n_nodes() > 0;
@@ -129,7 +128,7 @@ impl Control {
                     return self.hub().sessions(sessions::Sessions::close);
                 }
                 self.hold(Vec::new());
-                tracing::info!("this member does not lead any more");
+                tracing::info!("this server is no longer the leader");
             } else {
                 self.hub().sessions(|it| it.follow(status.leader));
                 let changed = seen.wait_for(|it| it.status != status);
@@ -139,7 +138,7 @@ impl Control {
                     Err(_) => {
                         self.announce();
                         self.compare();
-                        // Who dials and says nothing is hung up on here as there.
+                        // Followers close idle connections too.
                         self.hub().sessions(|it| it.tick(&self.local(), self.hub().clock()));
                     }
                 }
@@ -147,9 +146,10 @@ impl Control {
         }
     }
 
-    /// Says by what sum this member knows the state that is to be compared, if there is one.
+    /// Submits this server's state checksum if a comparison is pending.
     fn compare(&self) {
-        // What one says who reads less than he could is compared with what older programs say, who may write a state otherwise.
+        // With a pinned format version, the checksum would be compared with those of older binaries, which may
+        // serialize the state differently.
         if self.inner.beginning.holds_formats {
             return;
         }
@@ -158,34 +158,34 @@ impl Control {
         tokio::spawn(async move {
             let sum = tokio::task::spawn_blocking(move || sum_of(State::save(&state))).await;
             let Ok(sum) = sum else { return };
-            // The next comparison comes soon.
+            // Ignore errors: another comparison follows soon.
             let _ = control.submit(Principal::Member(member), Command::Compared { member, index, sum }).await;
         });
     }
 
-    /// Tells the others which formats this program reads, unless they know it.
+    /// Announces the format versions this binary supports, unless the state already has them.
     fn announce(&self) {
         let Some(command) = self.local().announcement(self.inner.id, self.inner.beginning.holds_formats) else {
             return;
         };
         let control = self.clone();
         tokio::spawn(async move {
-            // It is said again where it is not heard.
+            // Ignore errors: the announcement is repeated until it is applied.
             let _ = control.submit(Principal::Member(control.inner.id), command).await;
         });
     }
 
-    /// The agents' sessions, and who waits for them.
+    /// Returns the agent connection hub.
     pub fn hub(&self) -> &Hub {
         &self.inner.hub
     }
 
-    /// The state as this member has it.
+    /// Returns the local state, which may be stale.
     pub fn local(&self) -> Arc<State> {
         self.inner.replica.local()
     }
 
-    /// All members, as the state has them; before it has any, those that this one knew when it started.
+    /// Returns the servers recorded in the state, or those known at startup if it has none yet.
     pub fn members(&self) -> BTreeMap<u64, Member> {
         let state = self.local();
         if state.members().is_empty() {
@@ -194,26 +194,26 @@ impl Control {
         state.members().iter().map(|(id, it)| (*id, it.clone())).collect()
     }
 
-    /// Takes in what a member says of itself, where the others do not know it: that it comes, or is reached elsewhere.
+    /// Records a server that is joining or has changed its address.
     pub async fn enroll(&self, id: u64, member: Member) {
         let state = self.local();
-        // The founders say first who they are.
+        // The initial servers must be recorded first.
         if state.members().is_empty() || state.members().get(&id) == Some(&member) {
             return;
         }
         let command = Command::AddMembers { members: BTreeMap::from([(id, member)]) };
         match self.submit(Principal::Member(self.inner.id), command).await {
             Ok(_) | Err(SubmitError::Rejected(Rejected::Nothing)) => {}
-            // It comes again.
-            Err(error) => tracing::warn!(member = id, %error, "what a member says of itself is not taken in"),
+            // The server will retry.
+            Err(error) => tracing::warn!(member = id, %error, "cannot record a server's details"),
         }
     }
 
-    /// Decides on somebody who is invited, as [`identity::registry::answer`] asks: says under which number he becomes a
-    /// member, or since which entry an agent is taken in anew whose node is named.
+    /// Admits the holder of a join token, on behalf of [`identity::registry::answer`]. Returns the ID of a new server
+    /// or, for an agent that rejoins as an existing node, the log index at which its old certificates were revoked.
     ///
     /// # Errors
-    /// Why he does not, for people.
+    /// Returns a user-facing reason if admission fails.
     pub async fn admit(&self, invited: Invited) -> Result<u64, String> {
         match invited {
             Invited::Member(named) => self.admit_member(named).await,
@@ -221,15 +221,15 @@ impl Control {
             Invited::Agent(Some(agent)) => {
                 match self.submit(Principal::Member(self.inner.id), Command::Revoke { agent }).await {
                     Ok(applied) => Ok(applied.index),
-                    // Nothing was revoked before all members can.
+                    // Revocation is unavailable until all servers support it.
                     Err(SubmitError::Rejected(Rejected::NotYet)) => Ok(0),
-                    Err(error) => Err(format!("what the agent had before cannot be revoked: {error}")),
+                    Err(error) => Err(format!("cannot revoke the agent's previous certificate: {error}")),
                 }
             }
         }
     }
 
-    /// The next number, or the one that is named, if nobody was that.
+    /// Returns the requested server ID if it was never used, or allocates the next one if none is requested.
     async fn admit_member(&self, named: Option<u64>) -> Result<u64, String> {
         if let Some(member) = named {
             let state = self.local();
@@ -246,16 +246,17 @@ impl Control {
         while let Some(member) = self.view(Freshness::Linearizable).await.map_err(|it| it.to_string())?.next_member() {
             match self.submit(Principal::Member(self.inner.id), Command::InviteMember { member }).await {
                 Ok(_) => return Ok(member),
-                // Another one was faster.
+                // A concurrent request took this ID.
                 Err(SubmitError::Rejected(Rejected::Nothing)) => {}
                 Err(error) => return Err(error.to_string()),
             }
         }
-        Err("the cluster has no leader yet that could give a number: name the member, by `invite member --id`"
+        Err("cannot assign a server ID because the cluster has no leader yet: specify one with `join-token \
+                 member --id`"
             .to_owned())
     }
 
-    /// Waits for the members of a cluster that has just begun to say what they read.
+    /// Waits for format version `level`, giving the servers of a new cluster time to announce what they support.
     async fn rises_to(&self, level: u32) -> Result<(), Rejected> {
         let mut watch = self.inner.replica.watch();
         let all_said =
@@ -264,7 +265,7 @@ impl Control {
         if self.local().level() < level { Err(Rejected::NotYet) } else { Ok(()) }
     }
 
-    /// Refuses to remove a member without which the others could not go on.
+    /// Rejects removing a server if the cluster would lose its quorum.
     fn check_majority(&self, member: u64) -> Result<(), Rejected> {
         if self.local().members().keys().eq([&member]) {
             return Err(Rejected::LastMember);
@@ -273,7 +274,7 @@ impl Control {
         if group.can_spare(member) {
             return Ok(());
         }
-        let silent: Vec<String> = group.silent.iter().map(|it| format!("member {it}")).collect();
+        let silent: Vec<String> = group.silent.iter().map(|it| format!("server {it}")).collect();
         Err(Rejected::NoMajority { member, silent: silent.join(", ") })
     }
 
@@ -281,12 +282,12 @@ impl Control {
         self.local().members().get(&id).or_else(|| self.inner.known.get(&id)).map(get)
     }
 
-    /// The replica underneath.
+    /// Returns the underlying replica.
     pub fn replica(&self) -> &Handle<State> {
         &self.inner.replica
     }
 
-    /// One term of office.
+    /// Runs the leader loop for one term.
     async fn lead(&self, settings: &Settings, tick: Duration, step_down: Duration) -> Left {
         let mut watch = self.inner.replica.watch();
         let (Status { term, before, .. }, applied, view) = {
@@ -344,8 +345,8 @@ impl Control {
             }
             if leader.is_due(&view, self.moment()) {
                 let began = Instant::now();
-                // Placing thousands of instances takes a while; the other tasks of this thread shall not wait for it.
-                // It costs two changes of thread, as much as planning for one app.
+                // Placing thousands of instances must not block this thread's other tasks. `block_in_place` costs two
+                // thread switches, as much as planning one app, so small plans skip it.
                 let ask = if leader.has_much_to_plan() {
                     tokio::task::block_in_place(|| leader.plan(&view, self.moment()))
                 } else {
@@ -357,7 +358,7 @@ impl Control {
         }
     }
 
-    /// Takes note of the nodes that are silent and not given up.
+    /// Records the unresponsive nodes that the circuit breaker protects.
     fn hold(&self, silent: Vec<NodeId>) {
         self.inner.metrics.breaker.set((!silent.is_empty()).into());
         let mut held = self.inner.held.lock().unwrap_or_else(PoisonError::into_inner);
@@ -372,7 +373,7 @@ impl Control {
         happened: &[(u64, Arc<Happened>)],
     ) {
         let Some((through, _)) = happened.last() else { return };
-        // Events are told before the state that has them is shown.
+        // Events are published before the state that includes them.
         let _ = watch.wait_for(|it| it.applied >= *through).await;
         let view = Arc::clone(&watch.borrow().view);
         let events = || happened.iter().flat_map(|(_, it)| &it.events);
@@ -381,18 +382,18 @@ impl Control {
         self.hub().sessions(|it| events().for_each(|event| it.note(&view, event)));
     }
 
-    /// Proposes what the leader asks for, without waiting.
+    /// Submits the leader's proposals in the background.
     fn propose(&self, asks: impl IntoIterator<Item = Ask>, answered: &mpsc::UnboundedSender<Ask>) {
         for ask in asks {
             let (control, answered) = (self.clone(), answered.clone());
             tokio::spawn(async move {
                 if let Ask::Lose(node) = &ask {
-                    tracing::warn!(%node, "node lost: its agent was not heard of");
+                    tracing::warn!(%node, "node lost: heartbeat timed out");
                 }
                 if let Err(error) = control.submit(Principal::Leader, ask.command()).await {
-                    tracing::debug!(%error, "the leader's own command was not taken");
+                    tracing::debug!(%error, "the leader's proposal failed");
                 }
-                // The term may have ended meanwhile.
+                // The term may have ended.
                 let _ = answered.send(ask);
             });
         }
@@ -427,13 +428,13 @@ impl ControlPlane for Control {
         let items = stream::unfold(Some((events, after.is_some())), |reading| async move {
             let (mut events, may_miss) = reading?;
             let items = items(events.next().await, may_miss)?;
-            // Who lagged has to come back; the stream must not go on as if nothing were missing.
+            // End the stream so that a lagging subscriber reconnects instead of silently missing events.
             let goes_on = !matches!(items[..], [EventItem::Lagged]);
             Some((stream::iter(items), goes_on.then_some((events, false))))
         });
         let mut watch = self.inner.replica.watch();
         let stopped_leading = async move {
-            // Who does not lead now may be about to; only the end of an office ends the stream.
+            // A follower may be about to become the leader, so only losing leadership ends the stream.
             let _ = watch.wait_for(|it| it.status.leading).await;
             let _ = watch.wait_for(|it| !it.status.leading).await;
         };
@@ -472,7 +473,7 @@ impl ControlPlane for Control {
     async fn exec(&self, node: &NodeId, query: ExecQuery) -> Result<Conversation, String> {
         let (mut sender, receiver) = self.hub().ask(node, &Question::Exec(query)).await?.split();
         let (say, mut said) = mpsc::channel(WORDS_WAITING_MAX);
-        // When nobody listens any more the connection ends, also while the agent takes nothing.
+        // Close the connection when the response stream is dropped, even if a send is blocked.
         let (listens, mut left) = oneshot::channel::<()>();
         tokio::spawn(async move {
             let pass_on = async {
@@ -487,7 +488,7 @@ impl ControlPlane for Control {
                 _ = &mut left => {}
             }
         });
-        // An agent that is there says so now and then.
+        // A live agent sends periodic keepalives.
         let answers = stream::unfold((receiver, listens), |(mut receiver, listens)| async move {
             let answer = tokio::time::timeout(ANSWERS_WITHIN, receiver.receive::<FromExec>()).await;
             Some((answer.ok()?.ok()?, (receiver, listens)))
@@ -512,7 +513,7 @@ impl ControlPlane for Control {
     async fn reach(&self, member: &str) -> io::Result<Box<dyn Channel>> {
         let id = self.members().into_iter().find(|(_, it)| it.http == member).map(|(id, _)| id);
         let id =
-            id.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, format!("there is no member at {member}")))?;
+            id.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, format!("no server has the address {member}")))?;
         match self.hub().greet(id, &Greeting::Http).await {
             Ok(stream) => Ok(Box::new(stream)),
             Err(link::Error::Io(error)) => Err(error),
@@ -527,7 +528,7 @@ impl ControlPlane for Control {
 
     async fn member(&self) -> MemberState {
         let dir = self.inner.data_dir.clone();
-        // A disk that hangs is not waited for.
+        // Do not wait for a hung disk.
         let room = tokio::time::timeout(DISK_ANSWERS_WITHIN, tokio::task::spawn_blocking(move || room(&dir))).await;
         let seen = self.inner.replica.watch();
         let (status, applied) = (seen.borrow().status, seen.borrow().applied);
@@ -545,7 +546,7 @@ impl ControlPlane for Control {
 
     async fn abdicate(&self) -> Result<(), SubmitError> {
         if self.members().len() < 2 {
-            let why = "this is the only member, and there is nobody to hand leadership over to".to_owned();
+            let why = "cannot transfer leadership: this is the only server".to_owned();
             return Err(SubmitError::Unavailable { why });
         }
         let mut watch = self.inner.replica.watch();
@@ -556,11 +557,11 @@ impl ControlPlane for Control {
         let left = tokio::time::timeout(HAND_OVER_MAX, watch.wait_for(|it| !it.status.leading)).await;
         match left {
             Ok(Ok(_)) => Ok(()),
-            Ok(Err(_)) => Err(SubmitError::Unavailable { why: "this member has stopped".to_owned() }),
+            Ok(Err(_)) => Err(SubmitError::Unavailable { why: "this server has stopped".to_owned() }),
             Err(_) => {
                 let why = format!(
-                    "no other member took leadership over in {} s, and this one goes on leading: see whether the \
-                     others run and are reached",
+                    "leadership transfer timed out after {} s, so this server is still the leader: check that the \
+                     other servers are running and reachable",
                     HAND_OVER_MAX.as_secs()
                 );
                 Err(SubmitError::Unavailable { why })
@@ -577,15 +578,15 @@ impl ControlPlane for Control {
     }
 }
 
-/// What an agent answers to a question, piece by piece.
+/// One item of an agent's streamed response.
 trait Answer: DeserializeOwned + Send + 'static {
-    /// Nothing follows.
+    /// Returns whether this item ends the stream.
     fn is_end(&self) -> bool;
 
-    /// It cannot be answered, for this reason.
+    /// Creates an error item.
     fn failed(reason: String) -> Self;
 
-    /// What is said where the agent hung up before the end, if anything.
+    /// Returns the item to emit, if any, when the agent disconnects before the end.
     fn cut() -> Option<Self>;
 }
 
@@ -598,7 +599,7 @@ impl Answer for LogAnswer {
         Self::Failed { reason }
     }
 
-    /// Who follows comes back, behind what was told.
+    /// A client that follows logs reconnects and resumes.
     fn cut() -> Option<Self> {
         None
     }
@@ -614,7 +615,7 @@ impl Answer for ImageAnswer {
     }
 
     fn cut() -> Option<Self> {
-        Some(Self::failed("its agent hung up: one of an earlier version asks no registry".to_owned()))
+        Some(Self::failed("its agent closed the connection: older agents cannot query registries".to_owned()))
     }
 }
 
@@ -628,7 +629,7 @@ impl Answer for OrphanAnswer {
     }
 
     fn cut() -> Option<Self> {
-        Some(Self::failed("its agent hung up: one of an earlier version does not tell what orphans are".to_owned()))
+        Some(Self::failed("its agent closed the connection: older agents cannot describe orphans".to_owned()))
     }
 }
 
@@ -642,7 +643,7 @@ impl Answer for DataAnswer {
     }
 
     fn cut() -> Option<Self> {
-        Some(Self::failed("its agent hung up: one of an earlier version keeps no snapshots of data".to_owned()))
+        Some(Self::failed("its agent closed the connection: older agents do not support data snapshots".to_owned()))
     }
 }
 
@@ -656,19 +657,19 @@ impl Answer for StatsAnswer {
     }
 
     fn cut() -> Option<Self> {
-        let reason = "its agent hung up before it had told all; one of an earlier version does not measure";
+        let reason = "its agent closed the connection early: older agents do not collect stats";
         Some(Self::failed(reason.to_owned()))
     }
 }
 
-/// What is free on the disk of a directory, for others than root too, and how much there is, bytes.
+/// Returns the bytes available to non-root users and the total bytes of the file system that holds `dir`.
 fn room(dir: &Path) -> Option<(u64, u64)> {
     let disk = rustix::fs::statvfs(dir).ok()?;
     Some((disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize))
 }
 
 impl Control {
-    /// Asks a node's agent something; its answers until their end.
+    /// Sends a query to a node's agent and streams the response.
     fn ask<A: Answer>(&self, node: &NodeId, question: Question) -> BoxStream<'static, A> {
         let (hub, node) = (self.hub().clone(), node.clone());
         let answers = async move {
@@ -682,7 +683,7 @@ impl Control {
                     Ok(Ok(answer)) => return (!answer.is_end()).then_some((answer, Some(link))),
                     Ok(Err(link::Error::Closed)) => return Some((A::cut()?, None)),
                     Ok(Err(error)) => error.to_string(),
-                    Err(_) => format!("it said nothing for {} s", ANSWERS_WITHIN.as_secs()),
+                    Err(_) => format!("no response for {} s", ANSWERS_WITHIN.as_secs()),
                 };
                 Some((A::failed(reason), None))
             });
@@ -691,7 +692,7 @@ impl Control {
         stream::once(answers).flatten().boxed()
     }
 
-    /// The machine of this member, as others reach it.
+    /// Returns this server's advertised host.
     fn host(&self) -> &str {
         let http = &self.inner.beginning.member.http;
         http.rsplit_once(':').map_or(http, |(host, _)| host)
@@ -704,7 +705,7 @@ impl Control {
             }
             replica::SubmitError::Refused(Refused::DiskFull) => {
                 let (id, dir) = (self.inner.id, self.inner.data_dir.display());
-                let why = format!("the disk of member {id} is full: make room for {dir} on {}", self.host());
+                let why = format!("the disk of server {id} is full: free up space for {dir} on {}", self.host());
                 SubmitError::Unavailable { why }
             }
             replica::SubmitError::Refused(Refused::Overloaded | Refused::TooLarge) => {
@@ -717,8 +718,8 @@ impl Control {
     }
 }
 
-/// What a reader is told next; `None` at the end. `may_miss` is whether it asked for a place in the log and was told
-/// nothing yet: behind that, a gap is one that it made itself by being slow.
+/// Converts `next` to items for a subscriber, or `None` at the end. `may_miss` is set if the subscriber requested a log
+/// position and has received nothing yet. Any later gap means that it has lagged.
 fn items(next: Next<Arc<Happened>>, may_miss: bool) -> Option<Vec<EventItem>> {
     match next {
         Next::Events(happened) => Some(happened.into_iter().map(|(_, it)| EventItem::Happened(it)).collect()),
@@ -728,22 +729,22 @@ fn items(next: Next<Arc<Happened>>, may_miss: bool) -> Option<Vec<EventItem>> {
     }
 }
 
-/// Where members are reached by agents and each other.
+/// Returns each server's RPC address.
 fn links(members: &BTreeMap<u64, Member>) -> BTreeMap<u64, String> {
     members.iter().map(|(id, it)| (*id, it.link.clone())).collect()
 }
 
-/// 48 bits that no other cluster has.
+/// Returns a random 48-bit cluster ID.
 pub(crate) fn random_cluster() -> ClusterId {
-    // The standard library seeds these from the system's random numbers.
+    // `RandomState` is seeded from the OS random number generator.
     let random = RandomState::new().build_hasher().finish();
     ClusterId((random & 0xffff_ffff_ffff).max(1))
 }
 
-/// From a deployment that only scales down to one that waits for its deadline, seconds.
+/// Histogram buckets in seconds, from a quick scale-down to a deployment that reaches its deadline.
 const DEPLOYMENT_BOUNDS: [f64; 11] = [1.0, 2.0, 5.0, 10.0, 20.0, 30.0, 60.0, 120.0, 300.0, 600.0, 3600.0];
 
-/// What the leader's office measures.
+/// Leader metrics.
 struct Metrics {
     deployments: HistogramVec,
     plan: Histogram,
@@ -756,7 +757,7 @@ struct Metrics {
 impl Metrics {
     fn new(registry: &Registry) -> Self {
         let buckets = prometheus::exponential_buckets(0.000_05, 4.0, 10).expect("constants in range");
-        let options = HistogramOpts::new("ekiden_plan_seconds", "Time to plan: compare wanted with seen, and place.");
+        let options = HistogramOpts::new("ekiden_plan_seconds", "Time to compare desired and actual state and place instances.");
         let counter = |name: &str, help: &str| {
             let it = IntCounter::with_opts(Opts::new(name, help)).expect("the name is valid");
             registry.register(Box::new(it.clone())).expect("registered once");
@@ -764,24 +765,24 @@ impl Metrics {
         };
         let deployments = HistogramOpts::new(
             "ekiden_deployment_seconds",
-            "Time that deployments took that ended while this member led, by their result.",
+            "Duration of deployments that finished while this server was the leader, by result.",
         );
         let it = Self {
             deployments: HistogramVec::new(deployments.buckets(DEPLOYMENT_BOUNDS.to_vec()), &["result"])
                 .expect("the name is valid"),
             plan: Histogram::with_opts(options.buckets(buckets)).expect("the name is valid"),
-            launches: counter("ekiden_launches_total", "Instances placed, while this member led."),
-            stops: counter("ekiden_stops_total", "Instances told to end, while this member led."),
-            lost: counter("ekiden_nodes_lost_total", "Nodes given up, while this member led."),
+            launches: counter("ekiden_launches_total", "Instances placed while this server was the leader."),
+            stops: counter("ekiden_stops_total", "Instances asked to stop while this server was the leader."),
+            lost: counter("ekiden_nodes_lost_total", "Nodes marked lost while this server was the leader."),
             breaker: IntGauge::new(
                 "ekiden_breaker_open",
-                "1 while so many nodes are silent at once that none is given up.",
+                "1 while the node-loss circuit breaker is open: too many nodes are unresponsive to mark any as lost.",
             )
             .expect("the name is valid"),
         };
         registry.register(Box::new(it.plan.clone())).expect("registered once");
         registry.register(Box::new(it.deployments.clone())).expect("registered once");
-        // What begins with the first of its kind does not show that one as an increase.
+        // Export zeros now, or Prometheus would not see the first observation as an increase.
         for result in ["succeeded", "superseded", "rolled-back", "cancelled", "failed"] {
             it.deployments.with_label_values(&[result]);
         }
@@ -804,7 +805,7 @@ impl Metrics {
     }
 }
 
-/// How a deployment ended, in a word.
+/// Returns the `result` label for an outcome.
 const fn result_of(outcome: &Outcome) -> &'static str {
     match outcome {
         Outcome::Succeeded => "succeeded",

@@ -1,8 +1,7 @@
-//! The scheduler's half of the link to agents: the shell around [`Sessions`].
+//! The server side of agent connections: the I/O shell around [`Sessions`].
 //!
-//! One task per connection hands what comes to the machine and sends what the machine has for it, beside each other:
-//! a sign of life never waits behind a commit, nor behind an agent that does not read. A member that does not lead
-//! passes an agent that cannot reach the leader on to it.
+//! One task per connection receives and sends concurrently, so a heartbeat never waits for a commit or for an agent
+//! that is not reading. A follower relays agents that cannot reach the leader.
 
 use crate::member::Refused;
 use crate::replica::{Handle, SubmitError};
@@ -25,57 +24,57 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::timeout;
 
-/// A frame that an agent does not take in this time ends its connection. Longer than the machine waits for an agent to
-/// take its orders, which knows the node and says so.
+/// Timeout for sending a frame. Longer than the timeout in [`Sessions`] for acknowledging assignments, so that the
+/// latter fires first and names the node.
 const SEND_WITHIN: Duration = Duration::from_secs(15);
 
-/// An agent that is asked a question opens its connection in this time, or is not there.
+/// How long an agent has to open the connection for a query.
 const OPENED_WITHIN: Duration = Duration::from_secs(3);
 
-/// The leader must take the connection of an agent that is passed on in this time: the agent is waiting.
+/// Timeout for connecting to the leader on behalf of a waiting agent.
 const RELAY_WITHIN: Duration = Duration::from_secs(1);
 
-/// Over a passed-on session nothing came from the agent for so long: it is dead, whatever TCP says.
+/// Idle timeout for a relayed session, regardless of its TCP state.
 const RELAY_SILENT_FOR: Duration = Duration::from_mins(1);
 
-/// Who was not taken in yet sends no longer frame than this. A usual introduction has some hundred bytes, and one that
-/// [`objection`](cluster::NodeDescription::objection) has nothing against always fits.
+/// Frame size limit before an agent is admitted. A typical hello is a few hundred bytes, and any that passes
+/// [`objection`](cluster::NodeDescription::objection) fits.
 const HELLO_BYTES_MAX: usize = SMALL_FRAME_BYTES;
 
-/// Frames of all agents that are being read at once have so many bytes: four of the longest. More wait.
+/// Total size of the frames being read from all agents at once. Further reads wait.
 const READING_BYTES_MAX: usize = 4 * MAX_FRAME_BYTES;
 
-/// The sessions of one member, and who waits for them. A clone is a handle to the same ones.
+/// A server's agent sessions and pending queries. Clones share state.
 #[derive(Clone)]
 pub struct Hub {
     inner: Arc<Inner>,
 }
 
 struct Inner {
-    /// Which agent's connection is waited for, and by whom, by the ticket that the agent was told.
+    /// Queries waiting for an agent to connect back, as agent ID and receiver by ticket.
     asking: Mutex<BTreeMap<u64, (u64, oneshot::Sender<Stream>)>>,
-    /// By which the leader knows this member when it passes an agent on.
+    /// Authenticates this server to the leader when relaying.
     identity: Identity,
     replica: Handle<State>,
-    /// What secrets are opened with.
+    /// Decrypts secrets.
     vault: Arc<Vault>,
-    /// Where members were reached when this one started.
+    /// Server addresses known at startup.
     members: BTreeMap<u64, String>,
     started: Instant,
     desk: Mutex<Desk>,
-    /// What all connections may be reading at once.
+    /// Read buffer budget shared by all connections.
     reading: Budget,
 }
 
 struct Desk {
     sessions: Sessions,
-    /// By connection, to be told that there is something to send.
+    /// Wakes each connection's task when there is something to send.
     waiting: BTreeMap<LinkId, Arc<Notify>>,
     next_link: LinkId,
 }
 
 impl Hub {
-    /// A member's, without any connection. What agents say goes into this replica's log.
+    /// Creates a hub that submits agent reports to `replica`.
     pub fn new(replica: Handle<State>, config: Config, identity: Identity) -> Self {
         let members = config.members.clone();
         let desk = Mutex::new(Desk { sessions: Sessions::new(config), waiting: BTreeMap::new(), next_link: 0 });
@@ -95,30 +94,30 @@ impl Hub {
         }
     }
 
-    /// What secrets are sealed and opened with.
+    /// Returns the vault that encrypts and decrypts secrets.
     pub(crate) fn vault(&self) -> &Arc<Vault> {
         &self.inner.vault
     }
 
-    /// Where agents find a member.
+    /// Returns a server's RPC address.
     pub fn link_of(&self, id: u64) -> Option<String> {
         let state = self.state();
         let told = state.members().get(&id).map(|it| &it.link);
         told.or_else(|| self.inner.members.get(&id)).cloned()
     }
 
-    /// Milliseconds of a clock that never jumps.
+    /// Returns monotonic time in milliseconds.
     pub fn clock(&self) -> Timestamp {
         Timestamp(self.inner.started.elapsed().as_millis() as u64)
     }
 
-    /// Takes note of where members are reached, and tells agents what is new of the cluster.
+    /// Updates the server addresses and trusted CAs, and sends any changes to agents.
     pub fn know(&self, members: BTreeMap<u64, String>) {
         let authorities = self.inner.identity.believes();
         self.sessions(|it| it.know(members, authorities));
     }
 
-    /// Lets the sessions' machine do something, and performs what comes of it.
+    /// Runs `act` on the session state machine and performs the resulting effects.
     pub fn sessions<R>(&self, act: impl FnOnce(&mut Sessions) -> R) -> R {
         let mut asked = Vec::new();
         let res = {
@@ -140,7 +139,7 @@ impl Hub {
         res
     }
 
-    /// Asks the log, and brings its answer back.
+    /// Performs a submit or read effect and passes the result back to the sessions.
     async fn answer(&self, effect: Effect) {
         let (question, answer) = match effect {
             Effect::Submit { question, agent, command } => {
@@ -163,36 +162,36 @@ impl Hub {
         self.sessions(|it| it.answered(question, answer, &state, clock));
     }
 
-    /// Asks a node's agent something, over a connection that it opens for the answer.
+    /// Sends a query to a node's agent over a new connection that the agent opens.
     ///
     /// # Errors
-    /// Why there is none, for people.
+    /// Returns a user-facing reason if the agent cannot be reached.
     pub async fn ask(&self, node: &NodeId, question: &Question) -> Result<Link<Stream>, String> {
         let state = self.state();
-        let agent = state.node(node).ok_or_else(|| format!("there is no node {node}"))?.description.agent;
+        let agent = state.node(node).ok_or_else(|| format!("node {node} not found"))?.description.agent;
         let ticket = RandomState::new().build_hasher().finish().max(NEEDED_IMAGES_TICKET + 1);
         let (asking, arrived) = oneshot::channel();
         {
             let mut all = self.asking();
-            // Who asked an agent that hangs, and went away meanwhile, waits no more.
+            // Drop entries whose callers gave up on a hung agent.
             all.retain(|_, it| !it.1.is_closed());
             all.insert(ticket, (agent, asking));
         }
         let arrived = if self.sessions(|it| it.open_stream(node, ticket)) {
             timeout(OPENED_WITHIN, arrived).await.ok().and_then(Result::ok).ok_or_else(|| {
-                format!("the agent of {node} did not open a connection within {} s", OPENED_WITHIN.as_secs())
+                format!("the agent on {node} did not open a connection within {} s", OPENED_WITHIN.as_secs())
             })
         } else {
-            Err(format!("the agent of {node} is not connected, or is of a version that answers no questions"))
+            Err(format!("the agent on {node} is not connected, or is too old to support queries"))
         };
         self.asking().remove(&ticket);
         let mut link = Link::limited(arrived?, MAX_FRAME_BYTES, self.inner.reading.clone());
-        link.send(question).await.map_err(|it| format!("the agent of {node} could not be asked: {it}"))?;
+        link.send(question).await.map_err(|it| format!("cannot query the agent on {node}: {it}"))?;
         Ok(link)
     }
 
-    /// Gives an agent's connection to whoever asked for it. Where the leader did, and the agent reaches only this
-    /// member, it is passed on.
+    /// Hands an agent's connection to the query that is waiting for it. Relays it if the query came from the leader and
+    /// the agent can only reach this server.
     pub async fn take(&self, ticket: u64, relay: bool, agent: u64, mut stream: Stream) {
         if ticket == NEEDED_IMAGES_TICKET && self.inner.replica.status().leading {
             // The agent removes no image if it gets no response.
@@ -201,12 +200,12 @@ impl Hub {
         }
         let asking = match self.asking().entry(ticket) {
             Entry::Occupied(it) if it.get().0 == agent => Some(it.remove().1),
-            // Another agent was asked.
+            // The ticket belongs to another agent.
             Entry::Occupied(_) => return,
             Entry::Vacant(_) => None,
         };
         if let Some(asking) = asking {
-            // Who asked may have gone meanwhile.
+            // The caller may have given up.
             let _ = asking.send(stream);
             return;
         }
@@ -226,7 +225,7 @@ impl Hub {
         link.send(&needed).await.ok()
     }
 
-    /// Dials another member and says what is wanted; the rest is up to the caller.
+    /// Connects to another server and sends `greeting`.
     pub async fn greet(&self, to: u64, greeting: &Greeting) -> Result<Stream, Error> {
         let mut stream = self.connect(to).await?;
         let greeting = encode(greeting)?;
@@ -236,7 +235,7 @@ impl Hub {
         Ok(stream)
     }
 
-    /// Dials another member.
+    /// Connects to another server.
     async fn connect(&self, to: u64) -> Result<Stream, Error> {
         let address = self.link_of(to).ok_or(Error::Closed)?;
         Ok(self.inner.identity.connect(&address, Some(to)).await?)
@@ -246,7 +245,6 @@ impl Hub {
         self.inner.asking.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The state as this member has it.
     fn state(&self) -> Arc<State> {
         self.inner.replica.local()
     }
@@ -281,12 +279,12 @@ fn not_done(error: SubmitError) -> Answer {
     }
 }
 
-/// Serves one agent's connection until it ends; `agent` is the identity in its certificate, and another member may have
-/// passed it on.
+/// Serves one agent connection until it closes. `agent` is the ID in its certificate, and `passed_on` is set if another
+/// server relayed it.
 pub async fn serve(hub: Hub, stream: Stream, protocol: u32, agent: u64, passed_on: bool) {
     let from = stream.peer_addr().ok();
     let Some((link, woken)) = hub.open(protocol, passed_on) else {
-        return tracing::warn!(?from, "an agent is turned away: there are too many connections");
+        return tracing::warn!(?from, "rejected an agent: too many connections");
     };
     let (mut sender, receiver) = Link::limited(stream, HELLO_BYTES_MAX, hub.inner.reading.clone()).split();
     let welcomed = Notify::new();
@@ -303,25 +301,25 @@ pub async fn serve(hub: Hub, stream: Stream, protocol: u32, agent: u64, passed_o
         Err(error) => Err(error),
     };
     hub.closed(link);
-    let ended = ended.err().map_or_else(|| "by us".to_owned(), |it| it.to_string());
+    let ended = ended.err().map_or_else(|| "closed by the server".to_owned(), |it| it.to_string());
     if let Some(node) = node {
         tracing::info!(node, ended, "agent disconnected");
     } else {
-        tracing::debug!(?from, ended, "an agent's connection ended early");
+        tracing::debug!(?from, ended, "an agent disconnected before it was admitted");
     }
 }
 
-/// Whom a session is to be passed on to, and what the agent said.
+/// The server to relay the session to, and the agent's hello.
 type Passed = Option<(u64, FromAgent)>;
 
-/// Hands on what an agent says. It speaks for its own node only.
+/// Passes an agent's messages to the sessions. An agent may only register as its own node.
 async fn hear(hub: &Hub, link: LinkId, agent: u64, ear: &mut Ear<'_>) -> Result<Passed, Error> {
     loop {
         let message = decode(&ear.next().await?.bytes)?;
         if let FromAgent::Hello { node, .. } = &message
             && node.agent != agent
         {
-            let reason = format!("the certificate is for node {agent:016x}, and not for {:016x}", node.agent);
+            let reason = format!("the certificate is for node {agent:016x}, not {:016x}", node.agent);
             hub.sessions(|it| it.refuse(link, reason));
             continue;
         }
@@ -334,10 +332,10 @@ async fn hear(hub: &Hub, link: LinkId, agent: u64, ear: &mut Ear<'_>) -> Result<
     }
 }
 
-/// What one agent says. Whoever is not taken in yet has only small things to say.
+/// The receiving half of an agent connection. Only accepts small frames until the agent is admitted.
 struct Ear<'a> {
     receiver: Receiver<Stream>,
-    /// Told before the agent is.
+    /// Notified before the welcome is sent to the agent.
     welcomed: &'a Notify,
 }
 
@@ -353,13 +351,13 @@ impl Ear<'_> {
     }
 }
 
-/// What is told to one agent.
+/// The sending half of an agent connection.
 struct Talk<'a> {
     hub: &'a Hub,
     link: LinkId,
     woken: &'a Notify,
     welcomed: &'a Notify,
-    /// Once it is taken in.
+    /// Set once the agent is admitted.
     node: Option<String>,
 }
 
@@ -397,7 +395,7 @@ impl Talk<'_> {
                 tracing::info!(%node, "agent connected");
                 self.node = Some(node.to_string());
             }
-            ToAgent::Refused { reason } => tracing::warn!(reason, "agent refused"),
+            ToAgent::Refused { reason } => tracing::warn!(reason, "agent rejected"),
             _ => {}
         }
     }
@@ -407,9 +405,9 @@ async fn send(sender: &mut Sender<Stream>, message: &ToAgent) -> Result<(), Erro
     timeout(SEND_WITHIN, sender.send(message)).await.unwrap_or(Err(Error::Closed))
 }
 
-/// Passes everything on between an agent and the leader, until either side ends, or this member hears of another
-/// leader: also while it still dials, for agents ask to be passed on to a leader who has just died.
-#[expect(clippy::too_many_arguments, reason = "both ends, and who is to be told")]
+/// Relays frames between an agent and the leader until either side disconnects or the leader changes. A leader change
+/// also cancels a pending connection attempt, because agents often request a relay to a leader that has just died.
+#[expect(clippy::too_many_arguments, reason = "needs both connections and the session handles")]
 async fn relay(
     hub: &Hub,
     link: LinkId,
@@ -423,10 +421,10 @@ async fn relay(
     let passing = async {
         let dialled = timeout(RELAY_WITHIN, dial(hub, to, &hello, protocol, agent)).await;
         let Ok(Ok((mut to_leader, mut from_leader))) = dialled else {
-            // It knows already that this one leads, and cannot reach it either.
+            // The agent already knows this leader and cannot reach it either.
             return send(&mut to_agent, &ToAgent::Elsewhere { leader: None }).await;
         };
-        tracing::debug!(leader = to, "passing an agent on");
+        tracing::debug!(leader = to, "relaying an agent to the leader");
         let welcomed = from_agent.welcomed;
         let up = async {
             loop {

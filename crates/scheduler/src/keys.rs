@@ -1,7 +1,7 @@
-//! The keys that all members have, and no log: that of the cluster's authority, and those of secrets.
+//! Synchronizes the keys that every server holds outside the Raft log: the CA key and the secret encryption keys.
 //!
-//! Members ask each other for theirs now and then, and at once when one has something new. Who is asked sees by the
-//! certificate of who asks whether that one knows more than he does.
+//! Servers request each other's keys periodically, and immediately after a change. A server can tell from the caller's
+//! certificate whether the caller has newer keys.
 
 use crate::vault::Vault;
 use identity::registry::{Answer, Application, Grant};
@@ -14,26 +14,26 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use tokio::time::{Instant, interval, sleep, timeout};
 
-/// From one look at the own disk and the own certificate to the next.
+/// How often the local key files and certificate are checked.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
-/// From one round to the next where nothing is new: well below the time after which a new key seals secrets.
+/// Sync interval when nothing has changed. Well below the delay before a new key is used to encrypt secrets.
 const ASK_EVERY: Duration = Duration::from_mins(10);
 
-/// A member says which keys it has in this time, or is asked again later.
+/// Timeout for a key request. The next round retries it.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(5);
 
-/// From one round to the next at least.
+/// Minimum delay between rounds.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// A member that keeps its keys in line with what the others have.
+/// Keeps this server's keys in sync with the other servers.
 pub(crate) struct Keeper {
     pub(crate) own: Identity,
     pub(crate) vault: Arc<Vault>,
     pub(crate) metrics: Metrics,
 }
 
-/// What is measured of the own certificate.
+/// Metrics for this server's certificate.
 pub(crate) struct Metrics {
     until: IntGauge,
     authorities: IntGauge,
@@ -49,11 +49,11 @@ impl Metrics {
         Self {
             until: gauge(
                 "ekiden_link_certificate_until_seconds",
-                "Until when the member's certificate for the link is good, in seconds since 1970.",
+                "Expiry time of the server's cluster RPC certificate, in seconds since the Unix epoch.",
             ),
             authorities: gauge(
                 "ekiden_link_authorities",
-                "How many authorities the member believes; more than one while another takes the place of the first.",
+                "Number of CAs that the server trusts. More than one during a CA rotation.",
             ),
         }
     }
@@ -65,7 +65,8 @@ impl Metrics {
 }
 
 impl Keeper {
-    /// Goes on for as long as the member runs. `members` says where all are, by id; nobody as long as that is not known.
+    /// Runs until the server stops. `members` returns the server addresses by ID, or an empty map while they are
+    /// unknown.
     pub(crate) async fn keep(self, members: impl Fn() -> BTreeMap<u64, String> + Send) {
         let mut look = interval(LOOK_EVERY);
         let mut asked: Option<Instant> = None;
@@ -89,21 +90,21 @@ impl Keeper {
             }
             let words = match followed {
                 Ok(it) if it.is_due => Some(
-                    "an authority is believed whose time is over: not all members have got the one that takes its place; \
-                     `ekiden server ca` says who"
+                    "the old CA is still trusted past its deadline because some servers do not have the new one; run \
+                     `ekiden server ca` to list them"
                         .to_owned(),
                 ),
                 Ok(_) => None,
                 Err(error) => Some(error.to_string()),
             };
             if let Some(error) = words.as_ref().filter(|_| words != failure) {
-                tracing::error!(error, valid = %self.own.valid(), "this member's keys and certificate are not kept up");
+                tracing::error!(error, valid = %self.own.valid(), "cannot update this server's keys and certificate");
             }
             failure = words;
         }
     }
 
-    /// Does what follows from what others have told, and from what has been written to the disk meanwhile.
+    /// Applies the keys received from other servers and any changes on disk.
     async fn follow(&self, told: Option<BTreeMap<u64, Option<Grant>>>) -> Result<Outlook, Error> {
         let (own, vault) = (self.own.clone(), Arc::clone(&self.vault));
         let before = (own.believes(), own.valid());
@@ -119,12 +120,12 @@ impl Keeper {
         let outlook = tokio::task::spawn_blocking(follow).await.unwrap_or_else(|_| Ok(Outlook::default()))?;
         let now = (self.own.believes(), self.own.valid());
         if now != before {
-            tracing::info!(authorities = ?now.0, valid = %now.1, "this member has a new certificate");
+            tracing::info!(authorities = ?now.0, valid = %now.1, "this server has a new certificate");
         }
         Ok(outlook)
     }
 
-    /// What each of the others has.
+    /// Requests the keys of every other server.
     async fn ask_all(&self, members: BTreeMap<u64, String>) -> BTreeMap<u64, Option<Grant>> {
         let mut told = BTreeMap::new();
         for (member, address) in

@@ -1,7 +1,7 @@
-//! What a leader does besides answering: plans, and gives nodes up.
+//! The leader's background work: planning and marking nodes lost.
 //!
-//! Pure: the shell in [`control`](crate::control) feeds it events, signs of life and the time, and proposes the
-//! commands it asks for. A new leader starts with nothing but the state.
+//! This module does no I/O. [`control`](crate::control) feeds it events, heartbeats and time, and proposes the commands
+//! it returns. A new leader starts from the replicated state alone.
 
 use cluster::liveness::{Liveness, Sign};
 use cluster::plan;
@@ -9,53 +9,53 @@ use cluster::{Agenda, AppId, ClusterId, Command, Event, Member, Moment, NodeId, 
 use model::protocol::Pace;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A leader's own work. Made anew for each term of office: no timer and no judgement of an earlier one survives.
+/// The leader's working state. Recreated for each term, so no timer or liveness verdict carries over.
 #[derive(Debug)]
 pub struct Leader {
     beginning: Beginning,
-    /// What this member's operator has set.
+    /// Settings from this server's configuration.
     settings: Settings,
     agenda: Agenda,
     liveness: Liveness,
-    /// The apps of the plan that was proposed and is not answered yet. There is never a second one: it would be made
-    /// from a state without the first.
+    /// The apps in the plan that is in flight. Only one plan is in flight at a time, because a second would be based on
+    /// a state without the first.
     under_way: Option<Vec<AppId>>,
-    /// A command that is neither a plan nor about a node was proposed and is not answered yet.
+    /// Whether an [`Ask::Other`] is in flight.
     asked: bool,
-    /// The nodes that are being given up.
+    /// Nodes that are being marked lost.
     losing: BTreeSet<NodeId>,
-    /// About how many instances the next plan has to think about.
+    /// Estimated number of instances that the next plan must consider.
     n_noted: usize,
 }
 
-/// What a leader knows of the cluster before the state says it.
+/// Local information that the leader needs before the replicated state has it.
 #[derive(Clone, Debug, Default)]
 pub struct Beginning {
-    /// The name that a cluster without one gets.
+    /// The ID to assign if the cluster has none.
     pub cluster: ClusterId,
-    /// Which member leads.
+    /// This server's ID.
     pub id: u64,
-    /// What that one says of itself.
+    /// This server's addresses and disk ID.
     pub member: Member,
-    /// Nothing is to be written that the version before cannot read, also once all members have this one.
+    /// Keeps writing the previous version's format even after all servers are upgraded.
     pub holds_formats: bool,
-    /// With whom it founded the cluster, all of them: the first leader that may says it to the others.
+    /// The initial servers. The first leader whose format version allows it records them in the state.
     pub founders: BTreeMap<u64, Member>,
 }
 
-/// A command that the leader wants in the log. Answer it by [`Leader::answered`].
+/// A command that the leader wants to propose. Report its completion with [`Leader::answered`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ask {
     /// The next steps of the plan.
     Plan(Command),
-    /// Found the cluster, or take the operator's settings.
+    /// Any other command, such as bootstrapping the cluster or applying settings.
     Other(Command),
-    /// Give a node up.
+    /// Marks a node lost.
     Lose(NodeId),
 }
 
 impl Ask {
-    /// The command that is wanted.
+    /// Returns the command to submit.
     pub fn command(&self) -> Command {
         match self {
             Self::Plan(command) | Self::Other(command) => command.clone(),
@@ -64,23 +64,23 @@ impl Ask {
     }
 }
 
-/// An app of a plan is looked at again after so long, whatever became of the plan's steps.
+/// Delay before a plan's apps are re-evaluated, whatever the outcome of its steps.
 const LOOK_AGAIN_MS: u64 = 1_000;
 
-/// While something waits for its time, the log says at least so often how late it is: what passes in between is waited
-/// for again when all members start anew.
+/// While a timer is pending, cluster time is written to the log at least this often. Time since the last entry is
+/// waited out again if all servers restart.
 const MARK_EVERY_MS: u64 = 30_000;
 
-/// So many nodes are given up at once, at most; the others follow with the next answers. A hundred of them with all
-/// their instances take the log some ten milliseconds, and others want to write too.
+/// Limit on node-loss commands in flight. A hundred nodes with their instances occupy the log for tens of milliseconds,
+/// delaying other writes.
 const LOSING_MAX: usize = 100;
 
-/// From so many instances on a plan is much. Thinking about as many takes some hundred microseconds.
+/// A plan is large from this many instances, which take a few hundred microseconds.
 const MUCH: usize = 64;
 
 impl Leader {
-    /// Takes office at `clock`, milliseconds of a monotonic clock, and at `moment` of the cluster's own time. A leader that was deposed without its knowledge goes
-    /// on answering agents for at most `step_down_ms`.
+    /// Starts a term at monotonic time `clock` and cluster time `moment`. A deposed leader may keep responding to
+    /// agents for up to `step_down_ms`.
     pub fn new(
         state: &State,
         beginning: Beginning,
@@ -89,7 +89,7 @@ impl Leader {
         (clock, moment): (Timestamp, Moment),
     ) -> Self {
         let loss_after_ms = settings.node_loss_after_ms;
-        // Agents keep the pace that the last leader told them, whose operator may have set something else.
+        // Agents still use the previous leader's heartbeat interval, which may have been configured differently.
         let find_ms = |loss_after_ms| Pace::of(loss_after_ms).find_ms(step_down_ms);
         let find_ms = find_ms(loss_after_ms).max(find_ms(state.settings().node_loss_after_ms));
         Self {
@@ -104,12 +104,12 @@ impl Leader {
         }
     }
 
-    /// The leader before, whose `link` is `host:port`, had been silent for `silent_ms` at `clock`, and regularly heard of
-    /// until then. Where the whole machine is silent, a node on it has been for as long.
+    /// Shortens the timeout of nodes on the previous leader's host, which may have failed with it. `link` is that
+    /// leader's `host:port`. At `clock`, it had been unresponsive for `silent_ms` after regular contact.
     pub fn suspect(&mut self, state: &State, link: &str, silent_ms: u64, clock: Timestamp) {
         let loss_after_ms = self.settings.node_loss_after_ms;
         let rest_ms = Liveness::at_least_ms(loss_after_ms).saturating_sub(silent_ms);
-        // Its agent keeps the pace of that leader.
+        // The agent uses the previous leader's heartbeat interval.
         let rest_ms = rest_ms.max(Pace::of(loss_after_ms.max(state.settings().node_loss_after_ms)).seek_ms());
         let host = link.rsplit_once(':').map_or(link, |it| it.0).trim_matches(['[', ']']);
         for node in state.nodes().filter(|it| it.description.address == host) {
@@ -117,7 +117,7 @@ impl Leader {
         }
     }
 
-    /// Takes note of what happened. `state` is the state after it.
+    /// Processes events. `state` must already include them.
     pub fn note<'a>(&mut self, state: &State, events: impl IntoIterator<Item = &'a Event>) {
         for event in events {
             self.n_noted = self.n_noted.saturating_add(weight(event));
@@ -126,32 +126,32 @@ impl Leader {
         }
     }
 
-    /// Looks at everything again: what happened was not heard of.
+    /// Re-evaluates everything after missed events.
     pub fn note_gap(&mut self, state: &State) {
         self.agenda = Agenda::everything(state);
         self.liveness.note_gap(state);
         self.n_noted = MUCH;
     }
 
-    /// Takes note of [`Member::n_lapses`](crate::member::Member::n_lapses).
+    /// Records [`Member::n_lapses`](crate::member::Member::n_lapses).
     pub const fn note_own_lapses(&mut self, n: u32) {
         self.liveness.note_own_lapses(n);
     }
 
-    /// Takes note of a sign of life.
+    /// Records a heartbeat.
     pub fn hear(&mut self, node: NodeId, sign: impl Into<Sign>) {
         self.liveness.hear(node, sign);
     }
 
-    /// The silent nodes, where they are so many that none is given up; else none.
+    /// Returns the unresponsive nodes if the circuit breaker is open, otherwise an empty list.
     pub fn held(&self, state: &State) -> Vec<NodeId> {
         let is_held = |it: &&NodeId| state.node(it).is_some_and(|it| !it.is_lost());
         let silent = self.liveness.breaker_open().then(|| self.liveness.silent().filter(is_held).cloned());
         silent.into_iter().flatten().collect()
     }
 
-    /// What the leader wants in the log because time passed; to be asked several times a second. `clock` is the
-    /// monotonic clock's time, `now` the cluster's own.
+    /// Returns the time-driven proposals. Call several times per second. `clock` is monotonic time and `now` is cluster
+    /// time.
     pub fn tick(&mut self, state: &State, clock: Timestamp, now: Moment) -> Vec<Ask> {
         let lost = self.liveness.lost(state, clock);
         let settings = cluster::state::level::writable_settings(&self.settings, state.level());
@@ -166,7 +166,7 @@ impl Leader {
         } else if let Some(legacy) = self.liveness.legacy(state) {
             legacy
         } else {
-            // What is under way is not in the state yet, and must not be asked for again.
+            // Commands in flight are not in the state yet and must not be proposed twice.
             let room = LOSING_MAX.saturating_sub(self.losing.len());
             let news: Vec<_> = lost.into_iter().filter(|it| !self.losing.contains(it)).take(room).collect();
             self.losing.extend(news.iter().cloned());
@@ -175,20 +175,20 @@ impl Leader {
             if !news.is_empty() || !self.losing.is_empty() || !(late || compares) {
                 return news.into_iter().map(Ask::Lose).collect();
             }
-            // An empty plan: the log knows how late it is, and a member that starts goes on from there.
+            // An empty plan records cluster time in the log, so a restarted server resumes from there.
             if compares { Command::Compare {} } else { Command::Execute { steps: Vec::new() } }
         };
         if std::mem::replace(&mut self.asked, true) { Vec::new() } else { vec![Ask::Other(command)] }
     }
 
-    /// Who belongs to the control plane: what is new is written once each of them reads it.
+    /// Returns the servers that must all support a format version before it is used.
     fn all_members(&self, state: &State) -> Vec<u64> {
         let there: Vec<u64> = state.members().keys().copied().collect();
         if there.is_empty() { self.beginning.founders.keys().copied().collect() } else { there }
     }
 
-    /// What the state lacks of the members: who founded the cluster, or where this one is reached now. Of the others each
-    /// says so itself.
+    /// Returns the server records that the state lacks: the initial servers, or this server's new address. Other
+    /// servers report their own changes.
     fn new_members(&self, state: &State) -> Option<BTreeMap<u64, Member>> {
         let Beginning { id, member, founders, .. } = &self.beginning;
         let news = match state.members().get(id) {
@@ -201,19 +201,19 @@ impl Leader {
         (state.level() >= cluster::state::level::MEMBERS && !news.is_empty()).then_some(news)
     }
 
-    /// Whether [`plan`](Self::plan) has something to think about at `now`.
+    /// Returns whether [`plan`](Self::plan) has work to do at `now`.
     pub fn is_due(&self, state: &State, now: Moment) -> bool {
         let founded = state.cluster() != ClusterId::default();
         founded && self.under_way.is_none() && self.agenda.is_due(now.max(state.moment()))
     }
 
-    /// Whether [`plan`](Self::plan) may take so long that others would feel it.
+    /// Returns whether [`plan`](Self::plan) may run long enough to delay other tasks.
     pub const fn has_much_to_plan(&self) -> bool {
         self.n_noted >= MUCH
     }
 
-    /// The next steps, if there are any and no plan is under way. `state` has everything that was noted and the last
-    /// answered plan; `now` is the cluster's own time. May take long when much is to be placed.
+    /// Returns the next steps, unless there are none or a plan is in flight. `state` must include all processed events
+    /// and the last completed plan. `now` is cluster time. May be slow when many instances need placing.
     pub fn plan(&mut self, state: &State, now: Moment) -> Option<Ask> {
         if !self.is_due(state, now) {
             return None;
@@ -229,7 +229,7 @@ impl Leader {
         Some(Ask::Plan(Command::Execute { steps: plan.steps }))
     }
 
-    /// Takes note that a command was answered, whatever the answer.
+    /// Records that a proposal has completed, successfully or not.
     pub fn answered(&mut self, ask: &Ask, now: Moment) {
         match ask {
             Ask::Other(_) => self.asked = false,
@@ -243,11 +243,11 @@ impl Leader {
     }
 }
 
-/// About how many instances there are to think about after an event.
+/// Estimates how many instances an event affects.
 fn weight(event: &Event) -> usize {
     match event {
         Event::AppPut { version, .. } => version.spec.instances as usize,
-        // Room may have come for all that wait.
+        // Capacity may have become available for every pending instance.
         Event::InstanceRemoved { .. }
         | Event::NodeChanged { .. }
         | Event::NodeRemoved { .. }
@@ -263,7 +263,7 @@ mod tests {
     use cluster::{Entry, Principal};
 
     #[test]
-    fn what_is_on_the_machine_of_the_leader_before_has_been_silent_for_as_long() {
+    fn node_on_previous_leaders_host_times_out_sooner() {
         let state = cluster_of(3);
         let lost_at = |link: &str, silent_ms: u64| {
             let mut leader =
@@ -278,13 +278,13 @@ mod tests {
             })
         };
         let address = &state.nodes().next().expect("three").description.address;
-        assert_eq!(lost_at(&format!("{address}:4800"), 1_100), Some(3_900), "the rest of its time");
+        assert_eq!(lost_at(&format!("{address}:4800"), 1_100), Some(3_900), "the remainder of its timeout");
         assert_eq!(lost_at(&format!("{address}:4800"), 4_000), Some(1_750), "the time to find a leader");
         assert_eq!(lost_at("elsewhere:4800", 1_100), Some(10_000));
     }
 
     #[test]
-    fn a_node_whose_line_breaks_while_it_is_registered_has_its_whole_time() {
+    fn node_disconnected_during_registration_gets_full_timeout() {
         let newcomer = cluster_of(2).nodes().last().map(|it| (*it.description).clone()).expect("two");
         for misses_events in [false, true] {
             let mut state = cluster_of(1);
@@ -300,14 +300,14 @@ mod tests {
                     leader.answered(&ask, state.moment());
                     ask.command()
                 } else if clock % 20_000 == 0 {
-                    // At first it is new, then it is back.
+                    // The first registration is new and the later ones are rejoins.
                     Command::Register { node: newcomer.clone() }
                 } else {
                     continue;
                 };
                 let (index, time, moment) = (state.index() + 1, Timestamp(clock), Moment(clock));
                 let entry = Entry { index, time, moment, principal: Principal::Leader, command };
-                let events = state.apply(entry).expect("it is applied").events;
+                let events = state.apply(entry).expect("the entry applies").events;
                 if misses_events { leader.note_gap(&state) } else { leader.note(&state, &events) }
             }
             assert_eq!(lost_at, [30_000, 50_000]);
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn many_nodes_are_given_up_at_once_each_once_and_never_most_of_them() {
+    fn marks_nodes_lost_in_batches_but_never_a_majority() {
         let mut state = cluster_of(1_000);
         let mut leader = Leader::new(&state, Beginning::default(), Settings::default(), 0, (Timestamp(0), Moment(0)));
         let lose = |leader: &mut Leader, state: &State, n_heard: usize, clock: u64| -> Vec<Ask> {
@@ -328,13 +328,13 @@ mod tests {
             assert_eq!(lose(&mut leader, &state, 750, clock), []);
         }
         let first = lose(&mut leader, &state, 750, 10_000);
-        assert_eq!(first.len(), LOSING_MAX, "a tenth of them in one tick, not in ten seconds");
-        assert_eq!(lose(&mut leader, &state, 750, 10_100), [], "they are on their way");
+        assert_eq!(first.len(), LOSING_MAX, "a full batch in a single tick");
+        assert_eq!(lose(&mut leader, &state, 750, 10_100), [], "the first batch is still in flight");
         for (n, ask) in first.iter().enumerate() {
             let index = state.index() + 1;
             let (time, moment, command) = (Timestamp(20_000), Moment(20_000), ask.command());
             let entry = Entry { index, time, moment, principal: Principal::Leader, command };
-            state.apply(entry).expect("it is lost");
+            state.apply(entry).expect("the node is marked lost");
             leader.answered(ask, Moment(20_000 + n as u64));
         }
         let second = lose(&mut leader, &state, 750, 10_200);
@@ -344,7 +344,7 @@ mod tests {
             leader.answered(ask, Moment(20_000));
         }
 
-        // More than half of those that are left: the leader is the one who is cut off.
+        // More than half of the remaining nodes are unresponsive, so the leader is probably partitioned.
         for clock in (10_300..25_000).step_by(100) {
             let asked = lose(&mut leader, &state, 200, clock);
             for ask in &asked {

@@ -1,4 +1,4 @@
-//! One member of the control plane: raft, disk, peers, the leader's office, the agents' sessions.
+//! A control plane server: Raft, storage, peer transport, the leader loop and agent sessions.
 //!
 //! ```text
 //!   api ──▶ control ──submit, read──▶ replica ──▶ member ──▶ machine (cluster::State)
@@ -7,23 +7,23 @@
 //!  leader, sessions (pure), hub      log   peers
 //! ```
 //!
-//! | read | to learn |
+//! | Module | Purpose |
 //! |---|---|
-//! | [`machine`], [`state_machine`] | what is replicated, and in which envelope |
-//! | [`member`] | one raft member without disk, network or clock: inputs in, effects out |
-//! | [`log`] | what survives a power cut: segments, snapshots, recovery, and the simulator's disk |
-//! | [`peers`] | how members talk |
-//! | [`replica`] | the thread that joins those three, and the handle that all others hold |
-//! | [`leader`], [`control`] | what a leader does besides answering |
-//! | [`sessions`] | who of the agents is taken in, and what each is told |
-//! | [`hub`] | how a member serves agents |
-//! | [`certificates`] | who gets one |
-//! | `keys` | what all members have, and no log |
-//! | `vault` | what secrets are sealed and opened with |
-//! | [`recovery`], [`restoring`] | how a cluster goes on with what is left of it, or with a backup |
-//! | [`mod@start`] | how a member is put together |
+//! | [`machine`], [`state_machine`] | The replicated state machine and its entry format |
+//! | [`member`] | A Raft member without I/O: inputs in, effects out |
+//! | [`log`] | Durable storage: segments, snapshots, recovery and a simulated disk |
+//! | [`peers`] | Transport between servers |
+//! | [`replica`] | The thread that drives those three, and its handle |
+//! | [`leader`], [`control`] | The leader's background work |
+//! | [`sessions`] | Agent admission and the messages sent to each agent |
+//! | [`hub`] | Agent connections |
+//! | [`certificates`] | Certificate issuance |
+//! | `keys` | Synchronization of keys kept outside the log |
+//! | `vault` | Secret encryption |
+//! | [`recovery`], [`restoring`] | Recovery from quorum loss, and restore from a backup |
+//! | [`mod@start`] | Server startup |
 //!
-//! Nobody outside knows how the log is replicated: `raft` is named in this crate only.
+//! Replication is private to this crate: no other crate depends on `raft`.
 
 pub mod certificates;
 pub mod control;

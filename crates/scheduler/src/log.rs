@@ -1,24 +1,25 @@
-//! The durable log: what a member has promised, on disk.
+//! The Raft write-ahead log.
 //!
 //! ```text
-//! LOCK                        one process per directory
-//! OWNER                       which member of which cluster, and with whom it founded that
-//! segment-0000000000000007    frames, oldest segment first …
-//! segment-0000000000000008    … the last one is appended to
-//! spare-9                     zeros, or a segment that a snapshot has made superfluous
+//! LOCK                        allows one process per directory
+//! OWNER                       server ID, cluster name and initial servers
+//! segment-0000000000000007    frames, oldest segment first
+//! segment-0000000000000008    the last segment is appended to
+//! spare-9                     zeros, or a segment made obsolete by a snapshot
 //! snapshot-0000000000120000   the state up to that index
 //! ```
-//! A *frame* is everything raft wants remembered at one moment: hard state and entries, one write and one sync.
-//! Frames are numbered without gaps across segments, and a snapshot notes the number that was next. That is how a
-//! start tells a torn tail (never acknowledged, cut off) from damage (refused, with file, offset and remedy).
+//! A *frame* holds the hard state and entries that Raft persists together, with one write and one sync. Frames are
+//! numbered consecutively across segments, and a snapshot records the next number. This lets recovery distinguish a
+//! torn tail, which was never acknowledged and is truncated, from corruption, which is reported with file, offset and
+//! fix.
 //!
-//! **Invariant:** when [`Log::append`] returns `Ok`, the frame survives a power cut. When it returns an error, the
-//! process must end: what the disk holds is no longer known.
+//! **Invariant:** once [`Log::append`] returns `Ok`, the frame survives power loss. If it returns an error, the process
+//! must exit, because the disk's contents are unknown.
 //!
 //! # Layout
-//! - [`Disk`], [`Dir`]: the file system and the real one; [`Memory`]: the one that forgets.
-//! - `frame`, `segment`, `snapshot`: bytes of each.
-//! - `recover`: from files to what the member knows.
+//! - [`Disk`] is the file system interface. [`Dir`] is the real one, and [`Memory`] simulates crashes.
+//! - `frame`, `segment` and `snapshot` define the file formats.
+//! - `recover` reads the files at startup.
 
 mod disk;
 mod frame;
@@ -40,57 +41,60 @@ pub use frame::{Frame, Mark};
 pub use memory::Memory;
 pub use snapshot::{HEAD_BYTES_MAX as SNAPSHOT_HEAD_BYTES_MAX, SnapshotFile, write as write_snapshot};
 
-/// Why the log cannot be opened or written.
+/// An error opening or writing the log.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Another process works on the directory.
+    /// Another process has locked the directory.
     #[error("{directory} is in use by another process")]
     Locked {
         /// The data directory.
         directory: String,
     },
-    /// The directory is another member's.
+    /// The directory belongs to another server.
     #[error(
-        "{directory} belongs to {owner}, not to {claimed}: check the name, the id and the data directory in the configuration"
+        "{directory} belongs to {owner}, not {claimed}: check the cluster name, server ID and data directory in the \
+         configuration"
     )]
     Foreign {
         /// The data directory.
         directory: String,
-        /// Whose it is.
+        /// The recorded owner.
         owner: String,
-        /// Who wanted it.
+        /// The server that tried to open it.
         claimed: String,
     },
-    /// The file system refused.
+    /// A file system operation failed.
     #[error("cannot {operation} {file}")]
     Io {
-        /// What was tried.
+        /// The operation.
         operation: &'static str,
-        /// On which file.
+        /// The file.
         file: String,
-        /// The reason given.
+        /// The cause.
         source: io::Error,
     },
-    /// Bytes that had been made durable have changed. Nothing was modified.
+    /// Durable data is corrupt. No files were modified.
     #[error(
-        "{file} is damaged at byte {offset}: {reason}; what this member has cannot be trusted. While most others are well, replace it: `ekiden member remove`, an empty data directory, `ekiden server invite member`; else bring the cluster back from a backup"
+        "{file} is corrupt at byte {offset}: {reason}. If the other servers have a quorum, replace this one: run \
+         `ekiden server remove`, empty its data directory, and rejoin with `ekiden server join-token member`. \
+         Otherwise, restore the cluster from a backup"
     )]
     Damaged {
         /// The file.
         file: String,
-        /// Where in the file, in bytes.
+        /// The byte offset in the file.
         offset: u64,
-        /// What is wrong.
+        /// A description of the corruption.
         reason: &'static str,
     },
-    /// A newer program wrote the file.
-    #[error("{file} has format {found}, this program knows {supported}; start the newer version")]
+    /// A newer binary wrote the file.
+    #[error("{file} has format version {found}, but this binary supports {supported}; run the newer version")]
     Version {
         /// The file.
         file: String,
         /// The version in the file.
         found: u32,
-        /// The version of this program.
+        /// The version this binary supports.
         supported: u32,
     },
 }
@@ -102,10 +106,10 @@ impl Error {
     }
 }
 
-/// How the log uses its disk.
+/// Log storage options.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
-    /// Size of a new segment in bytes. A frame that is longer gets a segment of its own.
+    /// Size of a new segment in bytes. A larger frame gets its own segment.
     pub segment_bytes: u64,
 }
 
@@ -115,26 +119,26 @@ impl Default for Options {
     }
 }
 
-/// What was found at start.
+/// The state recovered at startup.
 #[derive(Debug, Default)]
 pub struct Recovered {
     /// Term, vote and commit index. The commit index is at least the snapshot's.
     pub hard_state: HardState,
     /// The newest snapshot.
     pub snapshot: Option<SnapshotFile>,
-    /// The entries behind the snapshot, without gaps.
+    /// The contiguous entries after the snapshot.
     pub entries: Vec<Entry>,
 }
 
-/// Segments kept for reuse beside the one in preparation. More are removed.
+/// Limit on segments kept for reuse, not counting the one being preallocated.
 const SPARES_MAX: usize = 2;
 
-/// Whether a file of this name holds something that was written to the log.
+/// Returns whether `name` is a segment or snapshot file.
 fn has_entries(name: &str) -> bool {
     segment::sequence(name).is_some() || snapshot::index(name).is_some()
 }
 
-/// The log of one member, open for appending.
+/// One server's log, open for appending.
 pub struct Log {
     disk: Arc<dyn Disk>,
     options: Options,
@@ -145,9 +149,9 @@ pub struct Log {
     offset: u64,
     next_number: u64,
     next_spare: u64,
-    /// The latest one written. Repeated at the head of each segment, so that older segments may go.
+    /// The latest hard state. Repeated at the start of each segment so that older segments can be deleted.
     hard_state: HardState,
-    /// The snapshot that was found to replace what the log held, until a frame says so.
+    /// A snapshot that recovery found to supersede the log. The next frame records it.
     superseded: Option<Mark>,
     buffer: Vec<u8>,
 }
@@ -155,7 +159,7 @@ pub struct Log {
 struct Segment {
     sequence: u64,
     bytes: u64,
-    /// The highest index of an entry in it; 0 when there is none.
+    /// The highest entry index in the segment, or 0 if it has no entries.
     last_index: u64,
 }
 
@@ -167,10 +171,10 @@ pub struct Spare {
 }
 
 impl Log {
-    /// Reads what is there, cuts off a torn tail, and returns the log with what it holds.
+    /// Opens the log, truncates a torn tail, and returns the recovered state.
     ///
     /// # Errors
-    /// [`Error::Damaged`], [`Error::Version`] and [`Error::Io`]; the files are then as they were.
+    /// [`Error::Damaged`], [`Error::Version`] or [`Error::Io`]. The files are left unchanged.
     pub fn open(disk: Arc<dyn Disk>, options: Options) -> Result<(Self, Recovered), Error> {
         recover::open(disk, options)
     }
@@ -178,7 +182,7 @@ impl Log {
     /// Writes a frame and makes it durable.
     ///
     /// # Errors
-    /// [`Error::Io`]: the process must end without answering anybody, and must not try again.
+    /// On [`Error::Io`], the process must exit without responding to anyone and without retrying.
     pub fn append(&mut self, frame: &Frame) -> Result<(), Error> {
         if let Some(hard_state) = &frame.hard_state {
             self.hard_state = hard_state.clone();
@@ -202,7 +206,7 @@ impl Log {
             self.offset += self.buffer.len() as u64;
         }
         self.next_number += 1;
-        let last = self.segments.back_mut().expect("just appended to");
+        let last = self.segments.back_mut().expect("a segment exists after an append");
         let highest = frame.entries.last().map_or(0, |it| it.index);
         last.last_index = last.last_index.max(highest);
         Ok(())
@@ -231,12 +235,12 @@ impl Log {
         Ok(())
     }
 
-    /// Makes the segments that hold nothing behind `index` available for reuse.
+    /// Recycles the segments that have no entries after `index`.
     ///
-    /// To be called when a snapshot at or behind `index` is durable.
+    /// Call only when a snapshot at or after `index` is durable.
     ///
     /// # Errors
-    /// [`Error::Io`]: as for [`append`](Self::append).
+    /// [`Error::Io`], as for [`append`](Self::append).
     pub fn compact(&mut self, index: u64) -> Result<(), Error> {
         let mut moved = Vec::new();
         while self.segments.len() > 1 && self.segments[0].last_index <= index {
@@ -251,27 +255,27 @@ impl Log {
             }
         }
         if !moved.is_empty() {
-            // Before a spare is overwritten: else a power cut could bring its old name back with new content.
+            // Sync before a spare is overwritten, or power loss could restore its old name with new content.
             self.disk.sync_dir().map_err(Error::io("sync the directory of", &moved[0].name))?;
             self.spares.append(&mut moved);
         }
         Ok(())
     }
 
-    /// Returns the making of the next segment when none is at hand, to be run on another thread and given back
-    /// to [`prepared`](Self::prepared). Without it the next segment is made in the middle of an append.
+    /// Returns a preallocation job if a spare segment is needed. Run it on another thread and pass the result to
+    /// [`prepared`](Self::prepared). Otherwise an append allocates the next segment inline.
     pub fn wants_spare(&mut self) -> Option<Preparation> {
         let half_full = self.segments.back().is_none_or(|it| self.offset > it.bytes / 2);
         (self.spares.is_empty() && half_full).then(|| self.preparation(self.options.segment_bytes))
     }
 
-    /// Takes a segment that was made elsewhere.
+    /// Adds a preallocated segment.
     pub fn prepared(&mut self, spare: Spare) {
         self.spares.push(spare);
     }
 
-    /// So many bytes of entries may still come into the newest segment when there is to be no other: a quarter of it is kept
-    /// for the rest.
+    /// Returns how many bytes of entries still fit in the last segment if no other can be allocated. A quarter of the
+    /// segment is reserved for other writes.
     pub fn room_for_entries(&self) -> u64 {
         self.segments.back().map_or(0, |it| (it.bytes - it.bytes / 4).saturating_sub(self.offset))
     }
@@ -291,7 +295,7 @@ impl Log {
     }
 }
 
-/// The making of a segment ahead of its use.
+/// A job that preallocates a segment.
 pub struct Preparation {
     disk: Arc<dyn Disk>,
     spare: Spare,

@@ -1,68 +1,68 @@
-//! What is replicated: a deterministic machine, and the envelope its commands travel in.
+//! The replicated state machine interface, and the envelope that wraps its commands.
 
 use bytes::Bytes;
 use cluster::{Moment, Timestamp};
 use std::collections::BTreeMap;
 
-/// A state that entries move forward, the same on every member.
+/// A deterministic state machine, replicated on every server.
 ///
-/// `cluster::State` is the one that matters; tests bring smaller ones.
+/// Production uses `cluster::State`. Tests use smaller implementations.
 pub trait Machine: Send + Sized + 'static {
-    /// What the one who asked is told when the entry was applied.
+    /// The result returned to the submitter once an entry is applied.
     type Reply: Send + 'static;
-    /// What an entry did, for everybody who watches.
+    /// The effects of an entry, published to subscribers.
     type Event: Clone + Send + 'static;
-    /// The state at one moment, cheap to make and to clone, safe to keep.
+    /// An immutable view of the state that is cheap to create and clone.
     type View: Clone + Send + Sync + 'static;
 
-    /// Applies a command. Depends on nothing but the state and its arguments.
+    /// Applies a command. Must depend only on the state and the arguments.
     ///
     /// # Errors
-    /// [`Unreadable`] when the command cannot be read: a newer member proposed it. The member must stop, for to
-    /// skip it would make the members differ.
+    /// [`Unreadable`] if a newer server proposed the command. This server must stop, because skipping the command would
+    /// make the replicas diverge.
     fn apply(&mut self, index: u64, stamp: Stamp, command: &[u8]) -> Result<Outcome<Self>, Unreadable>;
 
-    /// Judges a command that another member was asked and forwards: one that is taken here enters the log, and then every
-    /// member must be able to apply it, for ever.
+    /// Validates a command forwarded by another server. Once it is in the log, every server must always be able to
+    /// apply it.
     ///
     /// # Errors
-    /// [`Unreadable`] when it cannot be read, or is none that a member forwards.
+    /// [`Unreadable`] if the command cannot be decoded or may not be forwarded.
     fn check(command: &[u8]) -> Result<(), Unreadable>;
 
-    /// Returns the moment of the last command applied; 0 where the machine keeps no time.
+    /// Returns the cluster time of the last applied command, or 0 if the state machine does not track time.
     fn moment(&self) -> Moment {
         Moment::default()
     }
 
-    /// Returns the members that there shall be, and where each is reached by the others. None: as the group began.
+    /// Returns the desired members and their RPC addresses. An empty map keeps the initial membership.
     fn members(&self) -> BTreeMap<u64, String> {
         BTreeMap::new()
     }
 
-    /// Whether there was such a member, which was removed.
+    /// Returns whether this member has been removed.
     fn has_left(&self, _member: u64) -> bool {
         false
     }
 
-    /// The last entry after which members compare their states; 0: there was none.
+    /// Returns the index of the last state comparison, or 0 if there was none.
     fn compared_at(&self) -> u64 {
         0
     }
 
-    /// Whether most members have another state than this one.
+    /// Returns whether this member's state differs from the majority's.
     fn has_strayed(&self, _member: u64) -> bool {
         false
     }
 
-    /// About how many bytes are kept alive by an event. What is kept for those who come back is bounded by it.
+    /// Estimates the bytes that an event keeps alive. Used to bound the event history.
     fn weight(_event: &Self::Event) -> usize {
         1
     }
 
-    /// Returns the state as it is now.
+    /// Returns a view of the current state.
     fn view(&self) -> Self::View;
 
-    /// Encodes a state. Runs on another thread than `apply` and may take seconds.
+    /// Serializes a view. Runs on a different thread from `apply` and may take seconds.
     fn save(view: &Self::View) -> Vec<u8>;
 
     /// Reads what [`save`](Self::save) wrote.
@@ -75,27 +75,28 @@ pub trait Machine: Send + Sized + 'static {
 /// When the leader proposed an entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Stamp {
-    /// By the calendar, for people: it may go back along the log.
+    /// Wall-clock time, for display. It may go backwards along the log.
     pub time: Timestamp,
-    /// In the cluster's own time: as good as never earlier than the entry before, and the later one counts.
+    /// Cluster time. It is almost never earlier than the previous entry's; if it is, the later time applies.
     pub moment: Moment,
 }
 
-/// What applying one entry led to.
+/// The result of applying one entry.
 pub struct Outcome<M: Machine> {
-    /// The answer.
+    /// The reply to the submitter.
     pub reply: M::Reply,
-    /// What happened, if anything did.
+    /// The event to publish, if any.
     pub event: Option<M::Event>,
 }
 
-/// Bytes that this program cannot read.
+/// Data that this binary cannot decode.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "this was written by a newer version of Ekiden, {reason}: start this member with the version that the others have"
+    "the data was written by a newer version of Ekiden ({reason}): run this server with the same version as the \
+     others"
 )]
 pub struct Unreadable {
-    /// What the decoder said.
+    /// The decoder's error.
     pub reason: String,
 }
 
@@ -104,13 +105,13 @@ const FORMAT: u8 = 2;
 /// Bytes before the command.
 const HEADER: usize = 17;
 
-/// The one before it had one time, by which delays were counted as well.
+/// The previous format, with a single timestamp for both wall-clock and cluster time.
 const ONE_TIME: u8 = 1;
 const HEADER_OF_ONE_TIME: usize = 9;
 
-/// A command in its envelope: format, the leader's time, its moment, the machine's own encoding.
+/// A command in its envelope: format version, wall-clock time, cluster time, then the encoded command.
 ///
-/// Both stand at fixed places, so that the leader can stamp a command without reading it.
+/// The timestamps have fixed offsets, so the leader can set them without decoding the command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Payload {
     bytes: Vec<u8>,
@@ -121,7 +122,7 @@ impl Payload {
     /// Returns an unstamped envelope, filled by `write`.
     ///
     /// # Errors
-    /// Those of `write`.
+    /// Returns any error from `write`.
     pub fn new<E>(write: impl FnOnce(&mut Vec<u8>) -> Result<(), E>) -> Result<Self, E> {
         let mut bytes = Vec::with_capacity(256);
         bytes.push(FORMAT);
@@ -130,9 +131,9 @@ impl Payload {
         Ok(Self { bytes, bound: false })
     }
 
-    /// Binds the command to the term in which it is asked: the member must lead, and if the command does not enter the
-    /// log in that term it is answered, not proposed again. For what is true only while its leader is in office: plans,
-    /// and reports, which a newer one may have overtaken by then.
+    /// Binds the command to the current term. This server must be the leader, and the command fails instead of being
+    /// retried if it does not enter the log in this term. Use it for commands that can go stale, such as plans and
+    /// reports.
     #[must_use]
     pub fn bound(mut self) -> Self {
         self.bound = true;
@@ -149,24 +150,24 @@ impl Payload {
         self.bytes.len()
     }
 
-    /// Returns the machine's own encoding.
+    /// Returns the encoded command.
     pub(crate) fn command(&self) -> &[u8] {
         &self.bytes[HEADER..]
     }
 
-    /// Puts the leader's time on it.
+    /// Sets the leader's timestamps.
     pub(crate) fn stamp(mut self, stamp: Stamp) -> Bytes {
         self.bytes[1..9].copy_from_slice(&stamp.time.0.to_le_bytes());
         self.bytes[9..HEADER].copy_from_slice(&stamp.moment.0.to_le_bytes());
         self.bytes.into()
     }
 
-    /// Takes what another member sent to be stamped. `None` when it is no envelope.
+    /// Wraps bytes forwarded by another server. Returns `None` if they are not a valid envelope.
     pub(crate) fn received(bytes: &[u8]) -> Option<Self> {
         (bytes.len() >= HEADER && bytes[0] == FORMAT).then(|| Self { bytes: bytes.to_vec(), bound: false })
     }
 
-    /// Opens an envelope: stamp and command.
+    /// Splits an envelope into its stamp and command.
     pub(crate) fn open(bytes: &[u8]) -> Result<(Stamp, &[u8]), Unreadable> {
         let unreadable = |reason: String| Unreadable { reason };
         let length = match bytes.first() {

@@ -1,23 +1,23 @@
-//! One raft member without a disk, a network or a clock.
+//! A Raft member with no disk, network or clock access.
 //!
 //! ```text
-//!           handle(Input, now)                 what came: ticks, messages, commands, reads
+//!           handle(Input, now)                 ticks, messages, commands, reads
 //!                  │
 //!           ready() ─▶ Ready                   send `send`, write `install` and `frame`, sync
-//!           persisted(number) ─▶ messages      … then send these: they promise what was written
-//!           apply() ─▶ Output                  answers, events, the new view
+//!           persisted(number) ─▶ messages      then send these, which acknowledge the write
+//!           apply() ─▶ Output                  replies, events, the new view
 //! ```
-//! The caller repeats the last three until `ready` has nothing more. The simulator and the thread in
-//! [`replica`](crate::replica) are the two callers.
+//! The caller, either the simulator or the thread in [`replica`](crate::replica), repeats the last three steps until
+//! `ready` returns `None`.
 //!
-//! # What raft-rs leaves to its user, and where it is done
-//! - Its defaults are wrong for production: `config`.
-//! - A proposal gets no index and no answer: `proposals`.
-//! - Questions for a read index get lost in silence: `reads`.
-//! - A snapshot message that got lost stops its receiver for ever: `snapshots`.
-//! - It believes whatever its peers say, and ends the process where that cannot be: `bounds`.
-//! - It puts all that a member lacks into one message: `batch`.
-//! - It changes the group as it is told, and at once: `group`.
+//! # Gaps in raft-rs that the submodules fill
+//! - `config`: its defaults are unsuitable for production.
+//! - `proposals`: a proposal gets no index and no result.
+//! - `reads`: read index requests can be dropped silently.
+//! - `snapshots`: a lost snapshot message stalls the follower forever.
+//! - `bounds`: it trusts peer messages and panics on impossible ones.
+//! - `batch`: it puts all of a follower's missing entries in one message.
+//! - `group`: it applies membership changes immediately and without safety checks.
 
 mod batch;
 mod bounds;
@@ -59,7 +59,7 @@ use snapshots::Snapshots;
 use tail::{Keep, Tail};
 use touch::Touch;
 
-/// A member of the group.
+/// A member of the Raft group.
 pub struct Member<M: Machine> {
     config: Config,
     raw: RawNode<Tail>,
@@ -73,43 +73,43 @@ pub struct Member<M: Machine> {
     snapshots: Snapshots,
     status: Status,
     work: VecDeque<Work>,
-    /// Messages that wait until a Ready is durable, with its number.
+    /// Messages to send once the Ready with the given number is durable.
     promises: VecDeque<(u64, Vec<Message>)>,
     persisted: u64,
-    /// The tick at which to stand for election if there is still no leader. See [`Member::doubt`].
+    /// The tick at which to campaign if there is still no leader. See [`Member::doubt`].
     stand_at: Option<u64>,
-    /// Entries up to here were acknowledged once. See [`Member::notice_loss`].
+    /// Entries up to this index were previously acknowledged. See [`Member::notice_loss`].
     lost_through: u64,
-    /// Whether the state has changed since it was last shown, and the tick of that time.
+    /// Whether the state has changed since a view was last published.
     unseen: bool,
     shown_at: u64,
-    /// A snapshot that another member sent, as it was read, until it is installed.
+    /// A received and decoded snapshot that is waiting to be installed.
     arrived: Option<(SnapshotFile, M)>,
     touch: Touch,
-    /// When each of the others was last heard of, in ticks.
+    /// The tick of the last contact with each peer.
     heard: BTreeMap<u64, u64>,
-    /// Who is to be taken out of the group, and since which tick the others have to be heard of before.
+    /// The member being removed, and the tick after which the other members must have been heard from.
     parting: Option<(u64, u64)>,
-    /// Messages that could not be true.
+    /// Number of invalid messages rejected.
     n_refused: u64,
     output: Output<M>,
 }
 
-/// What was committed and is to be applied, in order.
+/// Committed work to apply, in order.
 enum Work {
     Entries(Vec<Entry>),
-    /// With the number of the Ready that has to be durable before.
+    /// Waits until the Ready with this number is durable.
     Restore(u64, SnapshotFile),
 }
 
 impl<M: Machine> Member<M> {
-    /// Starts from what the disk held, at `now`.
+    /// Creates a member from the recovered log.
     ///
     /// # Errors
-    /// [`Unreadable`] when a newer program wrote the snapshot.
+    /// [`Unreadable`] if a newer binary wrote the snapshot.
     ///
     /// # Panics
-    /// When the configuration contradicts itself.
+    /// Panics if the configuration is inconsistent.
     pub fn new(
         config: Config,
         mut recovered: Recovered,
@@ -156,16 +156,16 @@ impl<M: Machine> Member<M> {
             output,
         };
         if member.raw.store().conf_state().voters == [member.config.id] {
-            // Nobody to wait for.
+            // A sole voter can elect itself immediately.
             member.handle(Input::Campaign, now);
         }
-        // A leader, if there is one, is heard of with the next heartbeat. Else all were off, and need not wait long.
+        // An existing leader would make contact within a heartbeat. Otherwise all servers were down, so campaign early.
         let heartbeat = member.config.heartbeat_ticks as u64;
         member.stand_at = Some(2 * heartbeat + 1 + member.turn());
         Ok(member)
     }
 
-    /// Takes in what happened.
+    /// Processes one input.
     pub fn handle(&mut self, input: Input, now: Now) {
         self.clock.set(now);
         match input {
@@ -198,7 +198,7 @@ impl<M: Machine> Member<M> {
         }
     }
 
-    /// Returns what to send and to write next. `None`: nothing, and nothing to apply either.
+    /// Returns what to send and write next, or `None` if there is nothing to send, write or apply.
     pub fn ready(&mut self) -> Option<Ready> {
         self.propose();
         self.ask_for_read_index();
@@ -228,7 +228,7 @@ impl<M: Machine> Member<M> {
         ready.frame.entries = from.take_entries();
         self.raw.mut_store().append(&ready.frame.entries);
         if from.must_sync() {
-            // A commit index alone is not worth a sync: raft learns it again.
+            // A commit index change alone needs no sync, because Raft relearns it.
             let current = || self.raw.raft.hard_state();
             ready.frame.hard_state = Some(hard_state.unwrap_or_else(current));
         }
@@ -238,7 +238,7 @@ impl<M: Machine> Member<M> {
         Some(ready)
     }
 
-    /// Takes note that everything up to this [`Ready`] is durable, and returns what may be sent for that reason.
+    /// Marks everything up to this [`Ready`] as durable and returns the messages that were waiting for it.
     pub fn persisted(&mut self, number: u64) -> Vec<Message> {
         self.persisted = number;
         self.raw.on_persist_ready(number);
@@ -250,10 +250,10 @@ impl<M: Machine> Member<M> {
         send
     }
 
-    /// Applies what is committed and returns everything there is to tell.
+    /// Applies committed entries and returns the accumulated output.
     ///
     /// # Errors
-    /// [`Unreadable`]: the member must stop, and be started with the program that wrote the entry.
+    /// On [`Unreadable`], the server must stop and be restarted with the version that wrote the entry.
     pub fn apply(&mut self) -> Result<Output<M>, Unreadable> {
         while let Some(work) = self.next_work() {
             match work {
@@ -275,8 +275,8 @@ impl<M: Machine> Member<M> {
         Ok(std::mem::take(&mut self.output))
     }
 
-    /// Shows the state, if it has changed and somebody may look: at once while leading or when somebody was answered,
-    /// else once in a tick. A machine whose earlier state nobody holds can change in place, and need not be copied.
+    /// Publishes a changed state: immediately on the leader or along with a reply, otherwise once per tick. While no
+    /// view is held, the state machine can be updated in place instead of copied.
     fn show(&mut self) {
         let output = &mut self.output;
         self.unseen |= output.n_applied > 0 || output.replaced.is_some();
@@ -288,7 +288,7 @@ impl<M: Machine> Member<M> {
         }
     }
 
-    /// Returns who leads.
+    /// Returns the leadership status.
     pub fn status(&self) -> Status {
         self.status
     }
@@ -303,44 +303,43 @@ impl<M: Machine> Member<M> {
         self.applied
     }
 
-    /// Returns the cluster's own time at `now`.
+    /// Returns the cluster time at `now`.
     pub fn moment(&self, now: Now) -> Moment {
         self.clock.moment().plus_ms(now.steady_ms.saturating_sub(self.clock.steady_ms()))
     }
 
-    /// Returns what to tell the other members about time, as of the last input.
+    /// Returns the clock reading to send to peers, as of the last input.
     pub fn reading(&self) -> Reading {
         self.clock.reading()
     }
 
-    /// Returns by how many milliseconds this member's wall clock is ahead of the cluster's calendar, as of the last
-    /// input.
+    /// Returns how many milliseconds this member's wall clock is ahead of the cluster's, as of the last input.
     pub fn clock_ahead_ms(&self) -> i64 {
         self.clock.ahead_ms()
     }
 
-    /// Returns how many messages of other members were refused because they could not be true.
+    /// Returns the number of invalid peer messages rejected.
     pub fn n_refused(&self) -> u64 {
         self.n_refused
     }
 
-    /// Returns hard state as raft has it, for the simulator's checkers.
+    /// Returns Raft's hard state, for the simulator's checkers.
     pub fn hard_state(&self) -> HardState {
         self.raw.raft.hard_state()
     }
 
-    /// Returns whether this member leads and there is somebody to hand over to.
+    /// Returns whether this member is the leader and has a voter to transfer leadership to.
     pub fn can_step_down(&self) -> bool {
         self.successor().is_some()
     }
 
-    /// Returns the voter that has most of the log, among those heard of lately.
+    /// Returns the most up-to-date voter among those recently active.
     fn successor(&self) -> Option<u64> {
         self.heard_voters(|matched, id| (matched, id))
     }
 
-    /// The same, and of several the next one after this member: who hands over because his disk is full may meet others who
-    /// do, and all have their turn.
+    /// Like `successor`, but breaks ties by taking the next ID after this member's. If several members step down
+    /// because their disks are full, every member then gets a turn.
     pub fn next_in_office(&self) -> Option<u64> {
         self.heard_voters(|matched, id| (matched, Reverse(id.wrapping_sub(self.id()))))
     }
@@ -357,7 +356,7 @@ impl<M: Machine> Member<M> {
         best.map(|(id, _)| *id)
     }
 
-    /// Returns how often this member was out of touch with the others lately: with its leader, or as such with a quorum.
+    /// Returns how often this member recently lost contact with its leader or, as the leader, with a quorum.
     pub fn n_lapses(&self) -> u32 {
         self.touch.n_lapses(Timestamp(self.clock.steady_ms()))
     }
@@ -379,7 +378,7 @@ impl<M: Machine> Member<M> {
             self.touch.follow(self.ticks, now);
         }
         if !self.has_lost_entries() {
-            // All that a tick brings a follower is nearer to an election.
+            // Skipped after log loss, because ticking a follower only advances its election timer.
             self.raw.tick();
         }
         self.snapshots.tick(&mut self.raw, self.ticks, self.config.snapshot_ticks);
@@ -395,18 +394,18 @@ impl<M: Machine> Member<M> {
         }
     }
 
-    /// Doubts a leader whose connection ended: a process that was killed is replaced in a few ticks instead of an
-    /// election's time-out. If it lives, nothing comes of it: those who still hear it refuse the pre-vote, and its
-    /// next heartbeat ends the doubt.
+    /// Suspects the leader when its connection closes, so that a killed process is replaced within a few ticks instead
+    /// of an election timeout. If the leader is alive, peers that still hear from it reject the pre-vote, and its next
+    /// heartbeat clears the suspicion.
     fn doubt(&mut self, peer: u64) {
         if self.raw.raft.state == StateRole::Follower && self.raw.raft.leader_id == peer {
-            // Else this member would refuse the pre-vote of another who doubts as well.
+            // Otherwise this member would reject the pre-vote of another that also suspects the leader.
             self.raw.raft.leader_id = 0;
             self.stand_at = Some(self.ticks + 1 + self.turn());
         }
     }
 
-    /// Returns for how many ticks this member lets others stand first, so that two do not split the vote.
+    /// Returns how many ticks to delay a campaign. Staggering campaigns avoids split votes.
     fn turn(&self) -> u64 {
         let voters = &self.raw.store().conf_state().voters;
         voters.iter().filter(|it| **it < self.id()).count() as u64
@@ -418,7 +417,7 @@ impl<M: Machine> Member<M> {
             && !self.has_lost_entries()
             && self.raw.raft.promotable()
         {
-            // With pre-vote, this asks first.
+            // This starts with a pre-vote.
             let _ = self.raw.campaign();
         }
     }
@@ -438,9 +437,9 @@ impl<M: Machine> Member<M> {
             MessageType::MsgPropose => return self.receive_proposals(message),
             MessageType::MsgHeartbeat => self.notice_loss(&mut message),
             MessageType::MsgSnapshot if !self.can_be_read(&message) => {
-                return self.refuse(&message, "its snapshot cannot be read: see whether it runs a newer version");
+                return self.refuse(&message, "its snapshot cannot be decoded: check whether it runs a newer version");
             }
-            // What is not even committed cannot have been acknowledged for good.
+            // Uncommitted entries need not be recovered.
             MessageType::MsgAppend if message.term == self.raw.raft.term && message.commit > 0 => {
                 self.lost_through = self.lost_through.min(message.commit);
             }
@@ -451,36 +450,36 @@ impl<M: Machine> Member<M> {
             }
             _ => {}
         }
-        // What raft does not want (a member unknown, a message of its own making) is as good as lost.
+        // Treat messages that Raft rejects (unknown sender, local message type) as lost.
         let _ = self.raw.step(message);
     }
 
-    /// Takes no notice of what cannot be true.
+    /// Drops an invalid message.
     fn refuse(&mut self, message: &Message, why: &'static str) {
         self.n_refused += 1;
-        // It may come again and again.
+        // Rate-limit the log, since the message may repeat.
         if self.n_refused.is_power_of_two() {
             let (from, kind, n) = (message.from, message.get_msg_type(), self.n_refused);
-            tracing::error!(from, ?kind, why, n, "refused a member's message that cannot be true");
+            tracing::error!(from, ?kind, why, n, "rejected an invalid Raft message");
         }
     }
 
-    /// Returns whether the state in a snapshot can be read, before raft takes it and the disk has it. It is kept: to read
-    /// a large one takes long.
+    /// Checks that a snapshot decodes before Raft accepts and persists it. Caches the result, because decoding a large
+    /// one is slow.
     fn can_be_read(&mut self, message: &Message) -> bool {
         let file = SnapshotFile::from_raft(message.get_snapshot(), 0);
         if message.term < self.raw.raft.term || file.mark.index <= self.raw.raft.raft_log.committed {
-            // raft passes over it.
+            // Raft ignores this snapshot.
             return true;
         }
         self.arrived = M::restore(&file.data).ok().map(|machine| (file, machine));
         self.arrived.is_some()
     }
 
-    /// Notices from a leader's heartbeat that this member acknowledged entries which it does not have: its data
-    /// directory was wiped or is an old copy. raft-rs would panic, at every start again. It may follow and be sent
-    /// everything anew, but until it is where it was it neither votes nor stands for election: it might help
-    /// somebody win who lacks what only this member and the leader had.
+    /// Detects from a heartbeat that this member lacks entries it once acknowledged, because its data directory was
+    /// wiped or replaced by an old copy. raft-rs would panic on every start. The member may follow and catch up, but
+    /// until then it neither votes nor campaigns: it could help elect a candidate that lacks entries only it and the
+    /// leader had.
     fn notice_loss(&mut self, message: &mut Message) {
         let last = self.raw.raft.raft_log.last_index();
         if message.term >= self.raw.raft.term && message.commit > last {
@@ -488,7 +487,7 @@ impl<M: Machine> Member<M> {
                 tracing::error!(
                     acknowledged = message.commit,
                     found = last,
-                    "this member has lost entries that it had acknowledged; it does not vote until it has them again"
+                    "this server has lost entries that it had acknowledged; it will not vote until it has caught up"
                 );
             }
             self.lost_through = message.commit;
@@ -500,7 +499,8 @@ impl<M: Machine> Member<M> {
         self.lost_through > self.raw.raft.raft_log.last_index()
     }
 
-    /// Proposes what another member was asked. What cannot be proposed is dropped: its member learns by the term.
+    /// Proposes commands forwarded by another member. A dropped command is detected by its sender when the term
+    /// changes.
     fn receive_proposals(&mut self, mut message: Message) {
         if !self.leads() {
             return;
@@ -510,7 +510,7 @@ impl<M: Machine> Member<M> {
         let mut entries = Vec::new();
         for entry in message.take_entries() {
             let Some((origin, payload)) = self.forwarded_command(&entry, message.from) else {
-                self.refuse(&message, "it forwards a command that no member could apply");
+                self.refuse(&message, "the forwarded command is invalid");
                 continue;
             };
             if self.forwarded.admit(origin, term) {
@@ -522,8 +522,8 @@ impl<M: Machine> Member<M> {
         }
     }
 
-    /// Reads a command that another member was asked: whatever is committed must be applied by every member, so it is
-    /// judged here. None: it is not one that a member forwards.
+    /// Validates a forwarded command, because every member must be able to apply whatever is committed. Returns `None`
+    /// if it is invalid.
     fn forwarded_command(&self, entry: &Entry, from: u64) -> Option<(Origin, Payload)> {
         let origin = Origin::from_context(&entry.context).filter(|it| it.member == from)?;
         let fits =
@@ -547,7 +547,7 @@ impl<M: Machine> Member<M> {
         self.output.answers.push((ticket, Err(refused)));
     }
 
-    /// Brings waiting commands to the leader: this member or another. Without a leader they go on waiting.
+    /// Proposes waiting commands or forwards them to the leader. Without a leader, they keep waiting.
     fn propose(&mut self) {
         let leader = self.raw.raft.leader_id;
         while self.proposals.has_waiting() && leader != 0 {
@@ -566,14 +566,14 @@ impl<M: Machine> Member<M> {
             if leader != self.id() {
                 self.raw.raft.msgs.push(message);
             } else if self.raw.raft.step(message).is_err() {
-                // A transfer is under way, or too much is uncommitted. The next input tries again.
+                // A leadership transfer is in progress or too much is uncommitted. The next input retries.
                 self.proposals.give_back(n);
                 return;
             }
         }
     }
 
-    /// Sends again what the leader may not have got.
+    /// Resends proposals that the leader may not have received.
     fn propose_again(&mut self) {
         let leader = self.raw.raft.leader_id;
         if leader != 0 && leader != self.id() {
@@ -587,19 +587,19 @@ impl<M: Machine> Member<M> {
         }
     }
 
-    /// Returns the origin of what is proposed now, but for the request's number.
+    /// Returns the origin for new proposals, without the request number.
     fn origin(&self) -> Origin {
         Origin { member: self.id(), incarnation: self.config.incarnation, request: 0, term: self.raw.raft.term }
     }
 
-    /// Until when a question that is asked now may wait.
+    /// Returns the deadline for a request made now.
     fn deadline(&self) -> u64 {
         self.clock.steady_ms() + self.config.patience_ms
     }
 
     fn ask_for_read_index(&mut self) {
         let raft = &self.raw.raft;
-        // raft would drop the question.
+        // Raft would drop the request.
         let in_vain = raft.leader_id == 0 || (self.leads() && !raft.commit_to_current_term());
         if !in_vain && let Some(context) = self.reads.begin(self.ticks) {
             self.raw.read_index(context);
@@ -662,17 +662,17 @@ impl<M: Machine> Member<M> {
         Ok(())
     }
 
-    /// An error means that raft refuses the change, here as on every other member.
+    /// Applies a membership change. An error means that Raft rejected it, as it does on every member.
     fn changed(&mut self, conf_state: raft::Result<ConfState>) {
         if let Ok(mut conf_state) = conf_state {
-            // raft has them in no order.
+            // Raft does not keep these sorted.
             conf_state.voters.sort_unstable();
             conf_state.learners.sort_unstable();
-            tracing::info!(voters = ?conf_state.voters, learners = ?conf_state.learners, "the group of members changes");
+            tracing::info!(voters = ?conf_state.voters, learners = ?conf_state.learners, "Raft membership changed");
             let belongs = conf_state.voters.contains(&self.id());
             self.raw.mut_store().set_conf_state(conf_state);
-            // One that was about to be removed may have been elected before that was committed. raft lets it lead on, and ends
-            // in a panic when it looks for the leader among the members.
+            // A member may be elected before its own removal commits. raft-rs lets it keep leading, then panics when it
+            // cannot find the leader among the members.
             if self.leads() && !belongs {
                 let term = self.raw.raft.term;
                 self.raw.raft.become_follower(term, raft::INVALID_ID);
@@ -702,7 +702,7 @@ impl<M: Machine> Member<M> {
         let took_office = self.leads() && self.status.leader != Some(raft.id);
         let before = if took_office { self.touch.fallen_silent(self.ticks) } else { self.status.before };
         let status = Status {
-            // Until its first entry is applied, a leader may know less than was acknowledged.
+            // Until its first entry is applied, a leader's state may lack acknowledged changes.
             leading: self.leads() && self.applied.term == raft.term,
             term: raft.term,
             leader: Some(raft.leader_id).filter(|it| *it != 0),
@@ -735,7 +735,7 @@ impl<M: Machine> Member<M> {
     }
 }
 
-/// Reads a change of the group's configuration.
+/// Decodes a membership change.
 pub(crate) fn change<C: protobuf::Message + Default>(entry: &Entry) -> Result<C, Unreadable> {
     let mut change = C::default();
     change.merge_from_bytes(&entry.data).map_err(|it| Unreadable { reason: it.to_string() })?;

@@ -1,7 +1,6 @@
-//! What the node's instances used in the last hour, and what they are using: readings come in, rates are kept.
+//! Resource usage history of the node's instances for the last hour. Converts raw readings to rates.
 //!
-//! A measurement has a small row for each instance that ran then, so what is kept grows with what runs: 36 bytes for an
-//! instance and measurement, 5 MB for two hundred instances in an hour.
+//! Each measurement stores a 36-byte row per running instance: about 5 MB for 200 instances over an hour.
 
 use super::groups::{Container, Reading};
 use super::series::Series;
@@ -12,46 +11,45 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// So many rows are kept of all instances together, 36 MB; where more run than fit into an hour, the past is shorter.
+/// Row limit across all instances (36 MB). If it is reached, the history covers less than an hour.
 const ROWS_MAX: usize = 1_000_000;
 
-/// So many instances are remembered, most of them gone: an app that fails every second has as many in an hour and a half.
+/// Limit on instance records, including stopped ones. An app that fails every second reaches it in about 90 minutes.
 const RECORDS_MAX: usize = 5_000;
 
-/// The numbers of an instance that is gone can still be scraped for so many measurements: two minutes.
+/// Number of measurements (two minutes) for which a stopped instance's counters can still be scraped.
 const SCRAPED_WITHIN: u64 = 24;
 
-/// Usage in a second; not a number where it is not known.
+/// Usage per second. Unknown values are NaN.
 type Row = Usage<f32>;
 
-/// The ledger of a node.
+/// A node's usage history.
 pub(super) struct Ledger {
-    /// Those that are measured.
+    /// Instances currently being measured.
     measured: BTreeMap<InstanceId, Measured>,
-    /// Those that are remembered, by numbers that count up.
+    /// Instance records, keyed by sequence number.
     records: BTreeMap<u32, Record>,
     next: u32,
     past: VecDeque<Measurement>,
     n_rows: usize,
-    /// When it was measured last.
+    /// Time of the last measurement.
     at: Option<Instant>,
-    /// What Prometheus is told.
+    /// Prometheus metrics.
     series: Series,
-    /// Slots that nobody has any more, and since which measurement.
+    /// Vacant slots, with the measurement at which each was released.
     left: BTreeMap<(AppId, u32), u64>,
 }
 
-/// An instance that is measured.
 struct Measured {
-    /// Its record's.
+    /// Key of the instance's record.
     number: u32,
     slot: u32,
     containers: Arc<[Container]>,
-    /// What its containers had used when they were read last; none as long as that is not known.
+    /// The previous reading of each container, if known.
     last: Option<(Instant, Vec<Usage<Option<u64>>>)>,
 }
 
-/// What is remembered of an instance.
+/// Instance metadata that outlives the instance.
 struct Record {
     instance: InstanceId,
     app: AppId,
@@ -62,22 +60,21 @@ struct Record {
     failed: bool,
     n_oom_kills: u64,
     missing: Vec<String>,
-    /// The last measurement that has it.
+    /// The last measurement that includes this instance.
     last: u64,
 }
 
-/// What was measured at once.
+/// The rows sampled at one point in time.
 struct Measurement {
     number: u64,
-    /// By the record's number.
+    /// Sorted by record number.
     rows: Vec<(u32, Row)>,
 }
 
-/// What of one instance was read; nothing where it is gone.
+/// An instance's readings, or `None` if its containers are gone.
 pub(super) type Read = (InstanceId, Option<Vec<Reading>>);
 
 impl Ledger {
-    /// An empty one.
     pub(super) fn new(series: Series) -> Self {
         Self {
             measured: BTreeMap::new(),
@@ -91,7 +88,8 @@ impl Ledger {
         }
     }
 
-    /// Measures only what runs from now on; returns whose containers are to be looked for.
+    /// Stops measuring instances that are not in `running`. Returns the new instances, whose containers must be looked
+    /// up.
     pub(super) fn keep(&mut self, running: &BTreeMap<InstanceId, Runs>, now_ms: u64) -> Vec<InstanceId> {
         let gone: Vec<InstanceId> = self.measured.keys().filter(|it| !running.contains_key(it)).copied().collect();
         for instance in gone {
@@ -104,7 +102,7 @@ impl Ledger {
         running.keys().filter(|it| !self.measured.contains_key(it)).copied().collect()
     }
 
-    /// Measures an instance no more; returns its record's number.
+    /// Stops measuring an instance and returns its record number.
     fn leave(&mut self, instance: InstanceId) -> Option<u32> {
         let Measured { number, slot, .. } = self.measured.remove(&instance)?;
         let app = self.records.get(&number)?.app.clone();
@@ -113,7 +111,7 @@ impl Ledger {
         Some(number)
     }
 
-    /// The containers of an instance that runs were found.
+    /// Starts measuring a running instance whose containers have been found.
     pub(super) fn found(
         &mut self,
         instance: InstanceId,
@@ -124,7 +122,7 @@ impl Ledger {
         let taken: BTreeSet<u32> = self.slots_of(&runs.app).collect();
         let slot = (0..=taken.len() as u32).find(|it| !taken.contains(it)).unwrap_or_default();
         self.left.remove(&(runs.app.clone(), slot));
-        // What began since the last measurement has used all of it since then.
+        // An instance that started after the last measurement has a baseline of zero.
         let nothing = Usage::<()>::default().map(|()| Some(0));
         let last = self.at.filter(|_| !runs.adopted).map(|at| (at, vec![nothing; containers.len()]));
         let number = self.record(instance, &runs.app);
@@ -141,7 +139,7 @@ impl Ledger {
         self.measured.values().filter(is_its).map(|it| it.slot)
     }
 
-    /// The number of an instance's record, which is made where there is none.
+    /// Returns an instance's record number, creating the record if needed.
     fn record(&mut self, instance: InstanceId, app: &AppId) -> u32 {
         if let Some((number, _)) = self.records.iter().rev().find(|(_, it)| it.instance == instance) {
             return *number;
@@ -169,13 +167,13 @@ impl Ledger {
         number
     }
 
-    /// An instance ended without being told to.
+    /// Records an unexpected exit.
     pub(super) fn failed(&mut self, instance: InstanceId, app: &AppId, out_of_memory: bool, now_ms: u64) {
         self.series.failed(app);
         let number = self.record(instance, app);
         let Some(record) = self.records.get_mut(&number) else { return };
         (record.failed, record.ended_ms) = (true, record.ended_ms.or(Some(now_ms)));
-        // Its counter went with the control group, most often before it was read.
+        // The OOM counter disappears with the cgroup, usually before it is read.
         if !out_of_memory || record.n_oom_kills > 0 {
             return;
         }
@@ -186,7 +184,7 @@ impl Ledger {
         match rows.binary_search_by_key(&number, |it| it.0) {
             Ok(at) => rows[at].1.oom_kills = rows[at].1.oom_kills.max(0.0) + 1.0,
             Err(at) => {
-                // It lived for less than from one measurement to the next.
+                // The instance started and exited between two measurements.
                 rows.insert(at, (number, Row { oom_kills: 1.0, ..unknown() }));
                 self.n_rows += 1;
                 self.left.entry((app.clone(), slot)).or_insert(*last);
@@ -194,20 +192,20 @@ impl Ledger {
         }
     }
 
-    /// Whose containers are to be read.
+    /// Returns the containers to read, by instance.
     pub(super) fn containers(&self) -> Vec<(InstanceId, Arc<[Container]>)> {
         self.measured.iter().map(|(id, it)| (*id, Arc::clone(&it.containers))).collect()
     }
 
-    /// Takes in what was read for the measurement of this number.
+    /// Stores the readings for measurement `number`.
     pub(super) fn take(&mut self, number: u64, now: Instant, read: Vec<Read>) {
-        // The machine's clock was wrong before, or is now; what is told is told by the clock as it is.
+        // The wall clock went backwards. Trust the current time and drop later measurements.
         while let Some(wrong) = self.past.pop_back_if(|it| it.number >= number) {
             self.n_rows -= wrong.rows.len();
         }
         let mut rows = Vec::with_capacity(read.len());
         for (instance, readings) in read {
-            // What is gone is looked for again, as long as it is said to run.
+            // The containers are looked up again while the instance is reported as running.
             let Some(readings) = readings else {
                 self.leave(instance);
                 continue;
@@ -239,7 +237,7 @@ impl Ledger {
         self.forget(number);
     }
 
-    /// Forgets what is too old, or too much.
+    /// Drops data that exceeds the age or size limit.
     fn forget(&mut self, number: u64) {
         let is_old = |it: u64| it + MEASUREMENTS_KEPT <= number;
         while let Some(old) = self.past.pop_front_if(|it| is_old(it.number) || self.n_rows > ROWS_MAX) {
@@ -254,7 +252,7 @@ impl Ledger {
         }
     }
 
-    /// The records of the instances that are asked for.
+    /// Returns the record numbers that match `query`.
     pub(super) fn asked(&self, query: &StatsQuery) -> Vec<u32> {
         let of_app = |it: &Record| query.apps.is_empty() || query.apps.contains(&it.app);
         let is_named = |it: &Record| query.instances.is_empty() || query.instances.contains(&it.instance);
@@ -262,7 +260,7 @@ impl Ledger {
         self.records.iter().filter(|it| is_it(&it.1)).map(|it| *it.0).collect()
     }
 
-    /// What an instance used; nothing if it was forgotten meanwhile.
+    /// Returns an instance's usage, or `None` if its record has been pruned.
     pub(super) fn answer(&self, number: u32, query: &StatsQuery) -> Option<InstanceUse> {
         let record = self.records.get(&number)?;
         Some(InstanceUse {
@@ -299,7 +297,7 @@ impl Ledger {
                 column
             });
         }
-        // What is not known at all needs no room.
+        // Omit columns with no known values.
         columns.map(|it| if it.iter().all(Option::is_none) { Vec::new() } else { it })
     }
 }
@@ -308,8 +306,8 @@ fn unknown() -> Row {
     Usage::<()>::default().map(|()| f32::NAN)
 }
 
-/// What was used since the last reading, by all containers together; they may share a network, which only one tells. One
-/// that was started anew has begun to count anew.
+/// Returns the total usage of all containers since the last reading. Only one container reports a shared network. A
+/// restarted container's counters begin at zero.
 fn since(now: &[Usage<Option<u64>>], before: &[Usage<Option<u64>>]) -> Usage<Option<u64>> {
     let mut all = Usage::<Vec<Option<u64>>>::default();
     for (now, before) in now.iter().zip(before) {
@@ -319,17 +317,17 @@ fn since(now: &[Usage<Option<u64>>], before: &[Usage<Option<u64>>]) -> Usage<Opt
             all
         });
     }
-    // Times of waiting overlap: the longest is the instance's.
+    // Wait times overlap, so take the longest.
     let waiting_micro = all.waiting_micro.iter().flatten().max().copied();
     Usage { waiting_micro, ..all.map(|it| sum(it.into_iter())) }
 }
 
-/// The sum of those that are known; none where none is.
+/// Sums the known values. Returns `None` if there are none.
 fn sum(of: impl Iterator<Item = Option<u64>>) -> Option<u64> {
     of.flatten().reduce(u64::saturating_add)
 }
 
-/// Several measurements of one thing.
+/// An aggregate of several samples of one metric.
 #[derive(Clone, Copy, Debug, Default)]
 struct Sum {
     n: u32,

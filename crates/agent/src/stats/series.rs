@@ -1,9 +1,9 @@
-//! What instances use, as Prometheus reads it at the agent's `/metrics`.
+//! Instance usage metrics, served at the agent's `/metrics`.
 //!
-//! An instance's id is no label: each deployment would leave a dozen series behind for every instance. Its *slot* is: the
-//! lowest number that no other instance of its app has on the node, so there are never more series than what runs at once
-//! needs, and they go on when one instance takes another's place. A counter goes on as well: it never falls, but when the
-//! agent starts anew. `GET /v3/stats` says who has which slot.
+//! Series are labelled by *slot* instead of instance ID, because each deployment would otherwise leave a dozen stale
+//! series per instance. A slot is the lowest number not used by another instance of the same app on the node. This
+//! bounds cardinality by the number of concurrent instances, and a replacement continues its predecessor's series.
+//! Counters reset only when the agent restarts. `GET /v3/stats` maps instances to slots.
 
 use model::AppId;
 use model::protocol::Usage;
@@ -12,7 +12,7 @@ use prometheus::{CounterVec, GaugeVec, IntCounterVec, IntGaugeVec, Opts, Registr
 
 const MICROS: f64 = 1e6;
 
-/// The series of a node's instances.
+/// Prometheus metrics for a node's instances.
 pub(super) struct Series {
     node: String,
     cpu: CounterVec,
@@ -29,10 +29,10 @@ pub(super) struct Series {
 }
 
 impl Series {
-    /// Registers them all.
+    /// Registers all metrics with `registry`.
     pub(super) fn new(node: &str, registry: &Registry) -> Result<Self, prometheus::Error> {
-        // By it the agent's other series are told apart by nodes as well.
-        let info = Opts::new("ekiden_agent_info", "1; the labels say of which node the agent is, and its version.");
+        // Lets queries join the agent's other series to a node.
+        let info = Opts::new("ekiden_agent_info", "Always 1. The labels give the agent's node and version.");
         let info = registered(registry, IntGaugeVec::new(info, &["node", "version"])?)?;
         info.with_label_values(&[node, env!("CARGO_PKG_VERSION")]).set(1);
         let labels = &["app", "slot", "node"];
@@ -41,46 +41,46 @@ impl Series {
         Ok(Self {
             node: node.to_owned(),
             cpu: {
-                let help = "Processor time that instances used.";
+                let help = "CPU time used by instances.";
                 registered(registry, CounterVec::new(opts("cpu_seconds_total", help), labels)?)?
             },
             waiting: {
-                let help = "Time in which something of an instance was ready to run and had no processor.";
+                let help = "Time that an instance had a runnable process waiting for a CPU.";
                 registered(registry, CounterVec::new(opts("cpu_waiting_seconds_total", help), labels)?)?
             },
             wanted: {
-                let help = "Cores that an instance asks for; it may use more where others leave them.";
+                let help = "CPU cores requested by an instance. It may use more if cores are idle.";
                 registered(registry, GaugeVec::new(opts("cpu_cores", help), labels)?)?
             },
             memory: {
-                let help = "Memory of an instance that cannot be taken back from it without harm.";
+                let help = "Working set memory of an instance.";
                 registered(registry, IntGaugeVec::new(opts("memory_bytes", help), labels)?)?
             },
             memory_limit: {
-                let help = "Memory that an instance may have; absent where that is as much as there is.";
+                let help = "Memory limit of an instance. Absent if it has no limit.";
                 registered(registry, IntGaugeVec::new(opts("memory_limit_bytes", help), labels)?)?
             },
-            oom_kills: counter("oom_kills_total", "Processes of instances that the kernel ended for want of memory.")?,
-            received: counter("received_bytes_total", "What came over the instances' own networks.")?,
-            sent: counter("sent_bytes_total", "What went over the instances' own networks.")?,
-            read: counter("disk_read_bytes_total", "What instances read from disks; with control groups 2 only.")?,
-            written: counter("disk_written_bytes_total", "What instances wrote to disks; with control groups 2 only.")?,
+            oom_kills: counter("oom_kills_total", "Instance processes killed by the kernel's OOM killer.")?,
+            received: counter("received_bytes_total", "Bytes received on instances' own network interfaces.")?,
+            sent: counter("sent_bytes_total", "Bytes sent on instances' own network interfaces.")?,
+            read: counter("disk_read_bytes_total", "Bytes read from disk by instances. Requires cgroup v2.")?,
+            written: counter("disk_written_bytes_total", "Bytes written to disk by instances. Requires cgroup v2.")?,
             failures: {
-                let help = "Instances that ended without being told to; another one takes the place of each.";
+                let help = "Instances that exited unexpectedly. Each one is replaced.";
                 let opts = Opts::new("ekiden_instance_failures_total", help);
                 registered(registry, IntCounterVec::new(opts, &["app", "node"])?)?
             },
         })
     }
 
-    /// An instance has the slot from now on.
+    /// Marks a slot as occupied.
     pub(super) fn join(&self, app: &AppId, slot: u32, cpu_milli: u64) {
         self.wanted.with_label_values(&self.labels(app, &slot.to_string())).set(cpu_milli as f64 / 1000.0);
-        // One that counts from the first failure on would not show it.
+        // Export zero now, or Prometheus would not see the first failure as an increase.
         self.failures.with_label_values(&[app.as_str(), &self.node]);
     }
 
-    /// The instance in the slot used so much more, and has so much memory.
+    /// Adds `more` to the slot's counters and sets its memory gauges.
     pub(super) fn used(
         &self,
         app: &AppId,
@@ -114,27 +114,27 @@ impl Series {
         }
     }
 
-    /// The kernel ended the instance in the slot for want of memory.
+    /// Counts an OOM kill.
     pub(super) fn out_of_memory(&self, app: &AppId, slot: u32) {
         self.oom_kills.with_label_values(&self.labels(app, &slot.to_string())).inc();
     }
 
-    /// An instance of an app ended without being told to.
+    /// Counts an unexpected exit.
     pub(super) fn failed(&self, app: &AppId) {
         self.failures.with_label_values(&[app.as_str(), &self.node]).inc();
     }
 
-    /// Nobody has the slot any more. What was counted can still be scraped.
+    /// Removes a vacated slot's gauges. Its counters can still be scraped.
     pub(super) fn leave(&self, app: &AppId, slot: u32) {
         let slot = slot.to_string();
         let labels = self.labels(app, &slot);
-        // There may be none.
+        // The series may not exist.
         let _ = self.wanted.remove_label_values(&labels);
         let _ = self.memory.remove_label_values(&labels);
         let _ = self.memory_limit.remove_label_values(&labels);
     }
 
-    /// What was counted of the slot goes as well.
+    /// Removes a slot's counters.
     pub(super) fn forget(&self, app: &AppId, slot: u32) {
         let slot = slot.to_string();
         let labels = self.labels(app, &slot);
@@ -146,7 +146,7 @@ impl Series {
         }
     }
 
-    /// Nothing of an app is remembered on this node.
+    /// Removes an app's failure counter.
     pub(super) fn forget_app(&self, app: &AppId) {
         let _ = self.failures.remove_label_values(&[app.as_str(), &self.node]);
     }

@@ -51,7 +51,7 @@ impl Rules {
             return Err(format!("this server belongs to cluster `{}`, not `{cluster}`", self.cluster));
         }
         if !self.listed.contains(id) {
-            return Err(format!("a join token is required: server {id} is not in this server's [[members]] list"));
+            return Err(format!("a join token is required: server {id} is not in this server's [[servers]] list"));
         }
         if state.is_former_member(*id) {
             return Err(Rejected::FormerMember { member: *id }.to_string());
@@ -97,7 +97,7 @@ mod tests {
     fn only_listed_servers_of_the_same_cluster_enroll() {
         let check = |applicant| rules(true, false).check(&applicant, &State::new());
         assert_eq!(check(server("test", 2)), Ok(()));
-        assert!(check(server("test", 4)).unwrap_err().contains("not in this server's [[members]] list"));
+        assert!(check(server("test", 4)).unwrap_err().contains("not in this server's [[servers]] list"));
         assert!(check(server("other", 2)).unwrap_err().contains("belongs to cluster `test`"));
     }
 

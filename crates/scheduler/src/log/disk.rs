@@ -1,4 +1,4 @@
-//! What the log asks of a disk, and the real one: a locked directory.
+//! The log's storage interface, and its implementation on a locked directory.
 
 use std::collections::BTreeMap;
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions, TryLockError};
@@ -10,81 +10,79 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use super::Error;
 
-/// One directory of files, with the difference between *written* and *durable* made visible.
+/// A directory of files with explicit durability.
 ///
-/// Contents are durable after [`sync`](Disk::sync), names after [`sync_dir`](Disk::sync_dir), and nothing
-/// before; what a power cut leaves of the rest is any part of it. The simulator's disk
-/// ([`Memory`](super::Memory)) takes that licence to its limits.
-/// Methods take `&self` because snapshots are written from another thread than the log.
+/// File contents are durable only after [`sync`](Disk::sync), and names only after [`sync_dir`](Disk::sync_dir). Power
+/// loss may keep any part of the unsynced changes, which [`Memory`](super::Memory) simulates. Methods take `&self`
+/// because snapshots are written on a separate thread.
 pub trait Disk: Send + Sync + 'static {
-    /// Returns the names of all files, in no order.
+    /// Returns all file names, in any order.
     fn list(&self) -> io::Result<Vec<String>>;
 
     /// Returns the whole content of a file.
     fn read(&self, name: &str) -> io::Result<Vec<u8>>;
 
-    /// Creates (or empties) a file of `bytes` zeros and makes its content durable, not its name.
+    /// Creates or overwrites a file with `bytes` zeros. Its content is made durable, but not its name.
     ///
-    /// Zeros are written, not merely reserved: overwriting written blocks needs no metadata in the later
-    /// `sync`, which costs 70 µs instead of 100 µs, and a full disk shows itself here and not in mid-append.
+    /// The zeros are actually written. Later syncs then need no metadata update (70 µs instead of 100 µs), and a full
+    /// disk fails here instead of during an append.
     fn allocate(&self, name: &str, bytes: u64) -> io::Result<()>;
 
     /// Writes `bytes` at `offset`, creating or extending the file where needed.
     fn write_at(&self, name: &str, offset: u64, bytes: &[u8]) -> io::Result<()>;
 
-    /// Makes the content of a file durable. An error means that its content is unknown from now on: the
-    /// kernel may have dropped the dirty pages, so a second call proves nothing.
+    /// Makes a file's content durable. After an error the content is unknown: the kernel may have dropped the dirty
+    /// pages, so a successful retry proves nothing.
     fn sync(&self, name: &str) -> io::Result<()>;
 
     /// Renames a file, replacing `to`.
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
 
-    /// Removes a file. Missing is fine.
+    /// Removes a file. Succeeds if it does not exist.
     fn remove(&self, name: &str) -> io::Result<()>;
 
     /// Makes all creations, renames and removals so far durable.
     fn sync_dir(&self) -> io::Result<()>;
 
-    /// How many bytes are free; none where nobody knows.
+    /// Returns the free space in bytes, if known.
     fn room(&self) -> Option<u64>;
 }
 
-/// The file that holds the lock of a data directory.
+/// The data directory's lock file.
 const LOCK: &str = "LOCK";
 
-/// The file that says whose data directory it is: a line for people, and what [`Claim`] has.
+/// The file that identifies the directory's owner: a human-readable line, followed by the [`Claim`] fields.
 const OWNER: &str = "OWNER";
 const DISK: &str = "disk ";
 const FOUNDERS: &str = "founders ";
 
-/// Zeros are written in pieces of this many bytes.
+/// Chunk size for writing zeros.
 const ZEROS: usize = 1 << 20;
 
-/// What a data directory says of its member.
+/// The identity recorded in a data directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Claim {
-    /// A number that it has drawn, and that no other directory has: the others know by it whether this is still the log in
-    /// which the member keeps its promises.
+    /// A random ID for this directory. Other servers use it to detect that the server has lost its log.
     pub disk: u64,
-    /// With whom it founded the cluster; nobody where it came later.
+    /// The cluster's initial servers. Empty if this server joined later.
     pub founders: Vec<u64>,
 }
 
-/// A real directory, held by this process alone until dropped.
+/// A directory that this process locks exclusively until dropped.
 #[derive(Debug)]
 pub struct Dir {
     path: PathBuf,
-    /// Files written to lately. One handle per file, so that an append costs no `open`.
+    /// Cached file handles, so that an append needs no `open`.
     open: Mutex<BTreeMap<String, Arc<File>>>,
     _lock: File,
 }
 
 impl Dir {
-    /// Opens `path`, creating it where missing, and takes its lock. Nobody else may read it, whatever the process's
-    /// mask is and whatever it was before: definitions have secrets in them.
+    /// Opens and locks `path`, creating it if needed. Restricts access to the owner regardless of umask and existing
+    /// permissions, because app definitions can contain secrets.
     ///
     /// # Errors
-    /// [`Error::Locked`] while another process holds the directory; [`Error::Io`] when it cannot be made.
+    /// [`Error::Locked`] if another process holds the lock, or [`Error::Io`] if the directory cannot be created.
     pub fn open(path: &Path) -> Result<Self, Error> {
         let io = |operation| move |source| Error::Io { operation, file: path.display().to_string(), source };
         DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(io("create"))?;
@@ -99,18 +97,18 @@ impl Dir {
             Err(TryLockError::Error(source)) => return Err(io("lock")(source)),
         }
         if let Some(parent) = path.parent().filter(|it| !it.as_os_str().is_empty()) {
-            // The directory itself may be new: its own name has to survive as well.
+            // The directory may be new, so its own name must be made durable too.
             File::open(parent).and_then(|it| it.sync_all()).map_err(io("sync the parent of"))?;
         }
         Ok(Self { path: path.to_owned(), open: Mutex::default(), _lock: lock })
     }
 
-    /// Makes the directory that of one member of one cluster, or checks that it is. `founders`: with whom it founds the
-    /// cluster, itself among them; nobody where the cluster was there before it. That counts until there is a log.
+    /// Records or verifies the server and cluster that own the directory. `founders` lists the initial servers
+    /// including this one, and is empty for a server that joins later. It is ignored once a log exists.
     ///
     /// # Errors
-    /// [`Error::Foreign`] when it belongs to another: with its votes and entries, this member would break promises
-    /// that it never made, or forget those it did.
+    /// [`Error::Foreign`] if another server owns the directory. Using that server's votes and entries would violate
+    /// Raft safety.
     pub fn claim(&self, cluster: &str, member: u64, founders: &[u64]) -> Result<Claim, Error> {
         let claimed = format!("member {member} of cluster {cluster}");
         let io = |operation| Error::io(operation, OWNER);
@@ -129,8 +127,8 @@ impl Dir {
         let disk = disk.unwrap_or_else(|| RandomState::new().build_hasher().finish().max(1));
         let before: Option<Vec<u64>> =
             noted(FOUNDERS).map(|it| it.split(' ').filter_map(|it| it.parse().ok()).collect());
-        let has_log = self.list().map_err(io("list the files beside"))?.iter().any(|it| super::has_entries(it));
-        // A list that was edited since would make another cluster of the same log.
+        let has_log = self.list().map_err(io("list the directory of"))?.iter().any(|it| super::has_entries(it));
+        // Ignore later edits to the list, which would bootstrap a different cluster from the same log.
         let founders = before.filter(|it| has_log || it.is_empty()).unwrap_or_else(|| founders.to_vec());
         let numbers: Vec<String> = founders.iter().map(u64::to_string).collect();
         let text = format!("{claimed}\n{DISK}{disk:016x}\n{FOUNDERS}{}\n", numbers.join(" "));
@@ -166,14 +164,14 @@ impl Dir {
     }
 }
 
-/// Opens files that, where they are made, are the member's alone.
+/// Returns options that create files with mode 0600.
 fn private() -> OpenOptions {
     let mut options = OpenOptions::new();
     options.mode(0o600);
     options
 }
 
-/// Takes a directory, and the files in it, away from everybody else.
+/// Removes group and other permissions from a directory and its files.
 fn restrict(dir: &Path) -> io::Result<()> {
     let only = |path: &Path, mode: u32| {
         let before = fs::symlink_metadata(path)?.permissions().mode() & 0o7777;
@@ -195,7 +193,7 @@ impl Disk for Dir {
         for entry in fs::read_dir(&self.path)? {
             let entry = entry?;
             if entry.file_type()?.is_file() {
-                // Ours are ASCII; a file with another name is none of ours.
+                // Our file names are ASCII, so skip any that are not UTF-8.
                 names.extend(entry.file_name().into_string());
             }
         }
@@ -254,7 +252,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_second_process_is_refused() {
+    fn rejects_second_process() {
         let dir = tempfile::tempdir().unwrap();
         let held = Dir::open(dir.path()).unwrap();
         assert!(matches!(Dir::open(dir.path()), Err(Error::Locked { .. })));
@@ -263,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_and_its_files_are_nobody_else_s() {
+    fn restricts_permissions_to_owner() {
         let temp = tempfile::tempdir().unwrap();
         let path = temp.path().join("a/member");
         let mode = |it: &str| fs::metadata(path.join(it)).unwrap().permissions().mode() & 0o7777;
@@ -278,7 +276,7 @@ mod tests {
                 assert_eq!(mode(file), 0o600, "{file}");
             }
             drop(dir);
-            // As an earlier version, or somebody with another mask, would have left them.
+            // Simulate an older version or a looser umask.
             fs::set_permissions(&path, Permissions::from_mode(0o755)).unwrap();
             for file in files {
                 fs::set_permissions(path.join(file), Permissions::from_mode(0o664)).unwrap();
@@ -287,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_belongs_to_one_member_of_one_cluster() {
+    fn rejects_other_server_or_cluster() {
         let dir = tempfile::tempdir().unwrap();
         let dir = Dir::open(dir.path()).unwrap();
         let first = dir.claim("blue", 1, &[1]).unwrap();
@@ -299,14 +297,14 @@ mod tests {
     }
 
     #[test]
-    fn founders_are_those_with_whom_the_log_began() {
+    fn initial_servers_are_fixed_once_log_exists() {
         let temp = tempfile::tempdir().unwrap();
         let dir = Dir::open(temp.path()).unwrap();
         let founders = |list: &[u64]| dir.claim("blue", 1, list).unwrap().founders;
-        // As an earlier version left it.
+        // The format written by older versions.
         dir.write_at(OWNER, 0, b"member 1 of cluster blue").unwrap();
         assert_eq!(founders(&[1]), [1]);
-        assert_eq!(founders(&[1, 2, 3]), [1, 2, 3], "it has promised nothing yet");
+        assert_eq!(founders(&[1, 2, 3]), [1, 2, 3], "there is no log yet");
         dir.write_at("segment-0000000000000001", 0, b"x").unwrap();
         assert_eq!(founders(&[1]), [1, 2, 3]);
         assert_eq!(founders(&[1, 4, 5]), [1, 2, 3]);
@@ -314,6 +312,6 @@ mod tests {
         let temp = tempfile::tempdir().unwrap();
         let later = Dir::open(temp.path()).unwrap();
         assert!(later.claim("blue", 4, &[]).unwrap().founders.is_empty());
-        assert!(later.claim("blue", 4, &[3, 4, 5]).unwrap().founders.is_empty(), "the cluster was there before it");
+        assert!(later.claim("blue", 4, &[3, 4, 5]).unwrap().founders.is_empty(), "it joined an existing cluster");
     }
 }

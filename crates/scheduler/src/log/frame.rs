@@ -1,4 +1,4 @@
-//! The bytes of one frame: everything a member had to remember at one moment.
+//! The frame format. A frame is the unit that is written and synced together.
 //!
 //! ```text
 //! magic u32 │ crc32 u32 │ payload length u32 │ zero u32 │ number u64 │ payload │ padding to 8
@@ -9,8 +9,8 @@
 //!           count u32, then per entry:
 //!           index u64, term u64, kind u8, context length u32, data length u32, context, data
 //! ```
-//! All numbers are little-endian. The checksum covers everything after itself and is seeded with the segment's
-//! sequence number, so that a frame left over in a recycled segment never verifies.
+//! All numbers are little-endian. The checksum covers everything after itself and is seeded with the segment's sequence
+//! number, so a stale frame in a recycled segment never verifies.
 
 use bytes::Bytes;
 use protobuf::ProtobufEnum;
@@ -22,14 +22,14 @@ const MAGIC: u32 = u32::from_le_bytes(*b"EKfr");
 const WITH_HARD_STATE: u8 = 1;
 const WITH_SNAPSHOT: u8 = 2;
 
-/// What a raft member must not forget, written and synced as one.
+/// Raft state that is written and synced as a unit.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Frame {
-    /// Term, vote and commit index, where they changed.
+    /// Term, vote and commit index, if they changed.
     pub hard_state: Option<HardState>,
-    /// The snapshot that replaces everything before it, when one was installed from the leader.
+    /// The position of a snapshot installed from the leader, which replaces all earlier entries.
     pub snapshot: Option<Mark>,
-    /// New entries. An index that exists already cuts the log off there first.
+    /// New entries. An index that already exists first truncates the log at that point.
     pub entries: Vec<Entry>,
 }
 
@@ -92,7 +92,7 @@ impl Frame {
         }
     }
 
-    /// Reads a payload whose checksum was right. `None` means that another program wrote it.
+    /// Decodes a verified payload. Returns `None` if the format is unknown.
     fn decode_payload(payload: &Bytes) -> Option<Self> {
         let mut from = Reader { bytes: payload, at: 0 };
         let flags = from.u8()?;
@@ -121,13 +121,13 @@ impl Frame {
     }
 }
 
-/// What stands at one offset of a segment.
+/// The result of reading at an offset in a segment.
 pub(super) enum Found {
-    /// A frame that verifies, with its number and its length on disk.
+    /// A valid frame, with its number and its length on disk.
     Frame { number: u64, length: usize, frame: Frame },
-    /// A frame that verifies and cannot be read: written by a newer program.
+    /// The checksum matches but the payload cannot be decoded, so a newer binary wrote it.
     Foreign,
-    /// Nothing that verifies.
+    /// No valid frame.
     Nothing,
 }
 
@@ -143,7 +143,7 @@ pub(super) fn read(segment: &Bytes, offset: usize, epoch: u64) -> Found {
     }
 }
 
-/// Returns number and payload length of the frame at `offset` if its checksum is right.
+/// Returns the number and payload length of the frame at `offset` if its checksum matches.
 pub(super) fn verify(segment: &[u8], offset: usize, epoch: u64) -> Option<(u64, usize)> {
     let (number, payload) = glimpse(segment, offset)?;
     let end = offset + HEADER + payload;
@@ -151,7 +151,7 @@ pub(super) fn verify(segment: &[u8], offset: usize, epoch: u64) -> Option<(u64, 
     (checksum(epoch, &segment[offset + 8..end]) == crc).then_some((number, payload))
 }
 
-/// Returns number and payload length of what looks like a frame at `offset`, not verified.
+/// Returns the number and payload length from the header at `offset`, without verifying the checksum.
 pub(super) fn glimpse(segment: &[u8], offset: usize) -> Option<(u64, usize)> {
     let header = segment.get(offset..offset + HEADER)?;
     if header[..4] != MAGIC.to_le_bytes() {
@@ -162,7 +162,7 @@ pub(super) fn glimpse(segment: &[u8], offset: usize) -> Option<(u64, usize)> {
     (offset + HEADER + payload <= segment.len()).then_some((number, payload))
 }
 
-/// Returns a checksum over `bytes` that differs from epoch to epoch.
+/// Returns the checksum of `bytes`, seeded with `epoch`.
 fn checksum(epoch: u64, bytes: &[u8]) -> u32 {
     let mut crc = crc32fast::Hasher::new();
     crc.update(&epoch.to_le_bytes());
@@ -170,7 +170,7 @@ fn checksum(epoch: u64, bytes: &[u8]) -> u32 {
     crc.finalize()
 }
 
-/// Frames start at multiples of 8, which makes the search for one behind a damage eight times shorter.
+/// Frames are 8-byte aligned, which makes scanning past corruption eight times faster.
 fn padded(length: usize) -> usize {
     length.next_multiple_of(8)
 }
@@ -201,7 +201,7 @@ impl Reader<'_> {
 
     fn take(&mut self, length: usize) -> Option<Bytes> {
         let end = self.at.checked_add(length).filter(|it| *it <= self.bytes.len())?;
-        // A copy: a slice would keep its whole 16 MiB segment in memory.
+        // Copy, because a slice would keep the whole 16 MiB segment in memory.
         let it = Bytes::copy_from_slice(&self.bytes[self.at..end]);
         self.at = end;
         Some(it)

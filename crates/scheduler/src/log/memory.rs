@@ -1,4 +1,4 @@
-//! A disk in memory that forgets what was not synced.
+//! An in-memory disk that loses unsynced data on a crash.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -8,24 +8,24 @@ use super::Disk;
 
 /// The simulator's disk. Clones share the same files.
 ///
-/// What survives [`crash`](Memory::crash) of writes that were not synced is decided sector by sector, and of
-/// renames, creations and removals that were not synced a prefix, as on a journaling file system.
+/// On a [`crash`](Memory::crash), each unsynced sector is kept or lost independently. A prefix of the unsynced renames,
+/// creations and removals is kept, as on a journaling file system.
 #[derive(Clone, Debug, Default)]
 pub struct Memory {
     inner: Arc<Mutex<Inner>>,
 }
 
-/// A device writes this many bytes as a whole or not at all.
+/// The unit of atomic writes.
 const SECTOR: u64 = 512;
 
 #[derive(Debug, Default)]
 struct Inner {
     files: Vec<Content>,
-    /// The names as a running process sees them.
+    /// Names visible to a running process.
     names: BTreeMap<String, usize>,
-    /// The names as a power cut leaves them.
+    /// Names that survive power loss.
     durable: BTreeMap<String, usize>,
-    /// What was done to names since the last `sync_dir`.
+    /// Name changes since the last `sync_dir`.
     pending: Vec<NameChange>,
     failing: bool,
     full: bool,
@@ -52,8 +52,8 @@ impl Memory {
         Self::default()
     }
 
-    /// Cuts the power. `choose(n)` returns a number below `n` and so decides what of the unsynced is kept; with
-    /// `|_| 0` all of it is lost.
+    /// Simulates power loss. `choose(n)` returns a number below `n` that decides which unsynced changes survive. With
+    /// `|_| 0`, all are lost.
     pub fn crash(&self, mut choose: impl FnMut(u64) -> u64) {
         let mut inner = self.lock();
         let n_kept = choose(inner.pending.len() as u64 + 1) as usize;
@@ -72,15 +72,15 @@ impl Memory {
         self.lock().failing = true;
     }
 
-    /// Makes the disk full, or gives it room again: nothing can be created or extended while it is.
+    /// Sets whether the disk is full. A full disk cannot create or extend files.
     pub fn set_full(&self, full: bool) {
         self.lock().full = full;
     }
 
-    /// Inverts bits of a durable byte: decay.
+    /// Flips bits in a durable byte to simulate bit rot.
     ///
     /// # Panics
-    /// When the file has no such byte.
+    /// Panics if the file or offset does not exist.
     pub fn flip(&self, name: &str, offset: usize, bits: u8) {
         let mut inner = self.lock();
         let file = inner.names[name];
@@ -88,12 +88,12 @@ impl Memory {
         inner.files[file].current[offset] ^= bits;
     }
 
-    /// Returns how many syncs of files there were.
+    /// Returns the number of file syncs so far.
     pub fn n_syncs(&self) -> u64 {
         self.lock().n_syncs
     }
 
-    /// Returns a copy of the disk as it is, unsynced state included.
+    /// Returns an independent copy of the disk, including unsynced state.
     #[must_use]
     pub fn fork(&self) -> Self {
         let inner = self.lock();
@@ -243,7 +243,7 @@ impl Disk for Memory {
         let mut inner = self.lock();
         inner.check()?;
         let file = inner.file(from)?;
-        // One change for two names would be truer; a prefix that keeps both names is harsher.
+        // A real rename is atomic. Two changes are a stricter test, because a crash can leave both names.
         inner.change(NameChange::Set(to.to_owned(), file));
         inner.change(NameChange::Remove(from.to_owned()));
         Ok(())

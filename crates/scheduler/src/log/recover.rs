@@ -1,4 +1,4 @@
-//! From files to what the member knows.
+//! Log recovery at startup.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use super::segment::{self, Scan};
 use super::snapshot::{self, SnapshotFile};
 use super::{Disk, Error, Log, Options, Recovered, Segment};
 
-/// See [`Log::open`]. Reads everything first and writes only when all of it is sound.
+/// See [`Log::open`]. Validates everything before writing anything.
 pub(super) fn open(disk: Arc<dyn Disk>, options: Options) -> Result<(Log, Recovered), Error> {
     let names = disk.list().map_err(Error::io("list", "the data directory"))?;
     let mut found = read_segments(&*disk, &names)?;
@@ -65,7 +65,7 @@ fn check_numbers(found: &[Read], snapshot: Option<&SnapshotFile>) -> Result<u64,
         if let Some((expected, before)) = next
             && expected != first
         {
-            return Err(before.damaged(before.scan.end, "frames are missing behind it"));
+            return Err(before.damaged(before.scan.end, "frames are missing after this point"));
         }
         next = Some((first + read.scan.frames.len() as u64, read));
     }
@@ -83,12 +83,12 @@ fn check_numbers(found: &[Read], snapshot: Option<&SnapshotFile>) -> Result<u64,
 #[derive(Default)]
 struct Replayed {
     hard_state: HardState,
-    /// Where the entries begin, when a frame said so.
+    /// The snapshot that the entries follow, if a frame recorded one.
     base: Option<Mark>,
     entries: Vec<Entry>,
 }
 
-/// Does again what the frames say.
+/// Replays all frames in order.
 fn replay(found: &mut [Read]) -> Result<Replayed, Error> {
     let mut log = Replayed::default();
     for read in found {
@@ -120,7 +120,7 @@ impl Replayed {
             }
             let start = self.entries.first().map_or(next, |it| it.index);
             if first.index < start && self.base.is_some() {
-                return Err("an entry stands before the snapshot it follows");
+                return Err("an entry precedes the snapshot that it should follow");
             }
             self.entries.truncate(first.index.saturating_sub(start) as usize);
         }
@@ -134,11 +134,11 @@ impl Replayed {
     }
 }
 
-/// Joins log and snapshot. The newest snapshot always wins: only committed state is ever snapshotted, so where the
-/// log disagrees or ends before it, the log holds nothing that counts.
+/// Merges the log and the snapshot. The newest snapshot always wins: it contains only committed state, so a log that
+/// conflicts with it or ends before it can be discarded.
 ///
-/// In that case its mark is returned as well: a frame has to say so before anything is appended, or the next start
-/// would take what is behind the snapshot for a continuation of what stood in the log before.
+/// In that case the snapshot's position is also returned. A frame must record it before anything is appended, or the
+/// next startup would treat new entries as a continuation of the discarded log.
 fn merge(log: Replayed, snapshot: Option<SnapshotFile>, found: &[Read]) -> Result<(Recovered, Option<Mark>), Error> {
     let damaged = |reason| Error::Damaged {
         file: found.first().map_or_else(|| "the log".to_owned(), |it| it.name.clone()),
@@ -148,7 +148,7 @@ fn merge(log: Replayed, snapshot: Option<SnapshotFile>, found: &[Read]) -> Resul
     let Replayed { mut hard_state, base, mut entries } = log;
     let mark = snapshot.as_ref().map(|it| it.mark).unwrap_or_default();
     if base.is_some_and(|it| it.index > mark.index) {
-        return Err(damaged("the snapshot it continues is missing"));
+        return Err(damaged("the snapshot that it follows is missing"));
     }
     if entries.first().is_some_and(|it| it.index > mark.index + 1) {
         return Err(damaged("entries between it and the snapshot are missing"));
@@ -157,7 +157,7 @@ fn merge(log: Replayed, snapshot: Option<SnapshotFile>, found: &[Read]) -> Resul
     let mut superseded = None;
     match at_mark {
         Some(at) if entries[at].term == mark.term => drop(entries.drain(..=at)),
-        // The entries begin right behind it.
+        // The entries start immediately after the snapshot.
         None if entries.first().is_some_and(|it| it.index == mark.index + 1) => {}
         _ => {
             entries.clear();
@@ -167,17 +167,17 @@ fn merge(log: Replayed, snapshot: Option<SnapshotFile>, found: &[Read]) -> Resul
     hard_state.commit = hard_state.commit.max(mark.index);
     let last = entries.last().map_or(mark.index, |it| it.index);
     if hard_state.commit > last {
-        return Err(damaged("entries that were committed are missing"));
+        return Err(damaged("committed entries are missing"));
     }
     if mark.term > hard_state.term {
-        // Installed, but the frame that goes with it was torn. No vote was given in a term not yet known.
+        // The snapshot was installed but its frame was torn. No vote can have been cast in the new term.
         hard_state.term = mark.term;
         hard_state.vote = 0;
     }
     Ok((Recovered { hard_state, snapshot, entries }, superseded))
 }
 
-/// Removes what is of no use, wipes a torn tail and returns the log ready for appending.
+/// Removes obsolete files, zeroes a torn tail and returns the log ready for appending.
 fn tidy(
     disk: Arc<dyn Disk>,
     options: Options,
@@ -199,7 +199,7 @@ fn tidy(
     let mut last = None;
     for read in found {
         if read.scan.first_number.is_none() {
-            // Never finished. What it may hold shall not be there when its name is used again.
+            // An unfinished segment. Remove it so that its content is gone when the name is reused.
             disk.remove(&read.name).map_err(Error::io("remove", &read.name))?;
             continue;
         }

@@ -1,4 +1,4 @@
-//! One file of frames: its name, its header, and reading it back.
+//! Segment files: naming, header and scanning.
 //!
 //! ```text
 //! magic 8 │ version u32 │ zero u32 │ sequence u64 │ first frame number u64 │ crc32 u32 │ zeros to 64
@@ -12,7 +12,7 @@ use super::frame::{self, Found, Frame};
 /// Bytes before the first frame.
 pub(super) const HEADER: usize = 64;
 const MAGIC: &[u8; 8] = b"ekidenWL";
-/// The version of segments and frames. A higher one is refused, a lower one would be converted here.
+/// The segment and frame format version. Higher versions are rejected. Lower ones would be converted here.
 const VERSION: u32 = 1;
 
 /// Returns the name of the segment with this sequence number.
@@ -37,29 +37,29 @@ pub(super) fn header(sequence: u64, first_number: u64) -> [u8; HEADER] {
     header
 }
 
-/// What one segment was found to hold.
+/// The contents of one segment.
 pub(super) struct Scan {
     /// The frames, in order.
     pub(super) frames: Vec<Frame>,
-    /// The number the first frame has. `None`: nothing was ever finished here.
+    /// The first frame's number, or `None` if no frame was completed.
     pub(super) first_number: Option<u64>,
-    /// The highest index of an entry in them, 0 without entries.
+    /// The highest entry index, or 0 if there are no entries.
     pub(super) last_index: u64,
     /// Where the next frame would begin.
     pub(super) end: usize,
-    /// Whether something stands behind `end`, which then has to be wiped before appending.
+    /// Whether there are non-zero bytes after `end`, which must be zeroed before appending.
     pub(super) dirty: bool,
 }
 
-/// Reads a segment. It ends where no frame with the next number verifies.
+/// Reads frames until there is no valid frame with the next number.
 ///
 /// # Errors
-/// [`Error::Damaged`] where a later frame proves that the one at the end had been synced (appends are synced
-/// one after another), or when the header is unreadable in front of frames that are.
+/// [`Error::Damaged`] if a valid frame follows an unreadable frame or header. Appends are synced in order, so the later
+/// frame proves that the unreadable data was synced.
 pub(super) fn scan(name: &str, sequence: u64, bytes: &Bytes) -> Result<Scan, Error> {
     let damaged = |offset: usize, reason| Error::Damaged { file: name.to_owned(), offset: offset as u64, reason };
     let Some(first_number) = first_number(name, sequence, bytes)? else {
-        // Made ready, or its first append never finished; unless frames say otherwise.
+        // The segment is unused or its first append was torn, unless it contains valid frames.
         if later_frame(bytes, HEADER, sequence, 0).is_some() {
             return Err(damaged(0, "the header is unreadable"));
         }
@@ -73,13 +73,13 @@ pub(super) fn scan(name: &str, sequence: u64, bytes: &Bytes) -> Result<Scan, Err
                 frames.push(frame);
                 end += length;
             }
-            Found::Foreign => return Err(damaged(end, "the frame is of an unknown kind")),
+            Found::Foreign => return Err(damaged(end, "the frame has an unknown format")),
             _ => break,
         }
     }
     let next = first_number + frames.len() as u64;
     if later_frame(bytes, end, sequence, next).is_some() {
-        return Err(damaged(end, "a frame that had been synced is unreadable"));
+        return Err(damaged(end, "a synced frame is unreadable"));
     }
     Ok(Scan {
         first_number: (!frames.is_empty()).then_some(first_number),
@@ -95,7 +95,7 @@ fn highest(frames: &[Frame]) -> u64 {
     last.map(|it| it.index).max().unwrap_or(0)
 }
 
-/// Reads the header. `None` when it is blank, torn, or that of an earlier use of the file.
+/// Reads the header. Returns `None` if it is blank, torn, or left from an earlier use of the file.
 fn first_number(name: &str, sequence: u64, bytes: &[u8]) -> Result<Option<u64>, Error> {
     let Some(header) = bytes.get(..HEADER) else {
         return Ok(None);
@@ -111,7 +111,7 @@ fn first_number(name: &str, sequence: u64, bytes: &[u8]) -> Result<Option<u64>, 
     Ok((u64_at(16) == sequence).then(|| u64_at(24)))
 }
 
-/// Looks behind `from` for a frame of this segment's present use with a number of at least `least`.
+/// Searches from `from` for a valid frame of this segment whose number is at least `least`.
 fn later_frame(bytes: &Bytes, from: usize, sequence: u64, least: u64) -> Option<usize> {
     (from.next_multiple_of(8)..bytes.len())
         .step_by(8)

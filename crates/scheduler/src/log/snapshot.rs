@@ -1,11 +1,10 @@
-//! One file that stands for everything up to an index.
+//! Snapshot files, which replace the log up to an index.
 //!
 //! ```text
 //! magic 8 │ version u32 │ crc32 u32 │ index u64 │ term u64 │ next frame u64 │ data length u64
 //! voters u32, voter u64 …, learners u32, learner u64 …, data
 //! ```
-//! The checksum covers everything after itself.
-//! A joint configuration is never snapshotted: the member waits until it has left it.
+//! The checksum covers everything after itself. No snapshot is taken during a joint configuration.
 
 use std::io;
 
@@ -17,29 +16,29 @@ use super::{Disk, Error};
 
 const MAGIC: &[u8; 8] = b"ekidenSN";
 const VERSION: u32 = 1;
-/// Files that were being written when the process ended begin like this, and go at the next start.
+/// Prefix of files that are being written. Leftovers are removed at startup.
 pub(super) const UNFINISHED: &str = "unfinished-";
 
-/// What stands before the data is never longer, however many members there are.
+/// Upper bound on the header size, for any number of members.
 pub const HEAD_BYTES_MAX: u64 = 1 << 16;
 
-/// The state of the machine after one entry, as bytes, and where in the log that is.
+/// The serialized state machine and its log position.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SnapshotFile {
-    /// The last entry that is contained.
+    /// The last included entry.
     pub mark: Mark,
-    /// Who votes.
+    /// The voters' IDs.
     pub voters: Vec<u64>,
-    /// Who only listens.
+    /// The learners' IDs.
     pub learners: Vec<u64>,
-    /// Number of the frame that the log would have written next. A log that ends before has lost frames.
+    /// The log's next frame number at the time. A log that ends earlier has lost frames.
     pub next_frame: u64,
-    /// The machine's state in its own encoding.
+    /// The serialized state.
     pub data: Bytes,
 }
 
 impl SnapshotFile {
-    /// Returns what raft sends to a member that is too far behind.
+    /// Converts to the message that Raft sends to a lagging follower.
     pub fn to_raft(&self) -> Snapshot {
         let mut snapshot = Snapshot { data: self.data.clone(), ..Snapshot::default() };
         let metadata = snapshot.mut_metadata();
@@ -49,7 +48,7 @@ impl SnapshotFile {
         snapshot
     }
 
-    /// Reads what raft received from the leader. `next_frame` is the receiving log's.
+    /// Converts a snapshot received from the leader. `next_frame` refers to the receiver's log.
     pub fn from_raft(snapshot: &Snapshot, next_frame: u64) -> Self {
         let metadata = snapshot.get_metadata();
         Self {
@@ -61,7 +60,7 @@ impl SnapshotFile {
         }
     }
 
-    /// Returns the configuration of the group at that point.
+    /// Returns the Raft membership at the snapshot's position.
     pub fn conf_state(&self) -> ConfState {
         ConfState::from((self.voters.clone(), self.learners.clone()))
     }
@@ -77,20 +76,20 @@ pub(super) fn index(name: &str) -> Option<u64> {
     name.strip_prefix("snapshot-")?.parse().ok()
 }
 
-/// Writes a snapshot so that it is there as a whole or not at all, then removes older ones.
+/// Writes a snapshot atomically, then removes older ones.
 ///
-/// May run on any thread, beside appends to the log.
+/// May run on any thread, concurrently with appends.
 ///
 /// # Errors
-/// [`Error::Io`]. Nothing is lost then; the log must not be compacted.
+/// On [`Error::Io`], no data is lost, but the log must not be compacted.
 pub fn write(disk: &dyn Disk, snapshot: &SnapshotFile) -> Result<(), Error> {
     let name = name(snapshot.mark.index);
     let unfinished = format!("{UNFINISHED}{name}");
     let io = |operation| Error::io(operation, &name);
-    // What an earlier attempt left may be longer than this one.
+    // A file left by an earlier attempt may be longer than this one.
     disk.remove(&unfinished).map_err(io("remove"))?;
     if let Err(error) = write_unfinished(disk, &unfinished, snapshot) {
-        // Half a snapshot only takes room, which may be what was missing.
+        // Free the space, since the disk may be full.
         let _ = disk.remove(&unfinished);
         return Err(io("write")(error));
     }
@@ -98,7 +97,7 @@ pub fn write(disk: &dyn Disk, snapshot: &SnapshotFile) -> Result<(), Error> {
     disk.sync_dir().map_err(io("sync the directory of"))?;
     for old in disk.list().map_err(io("list"))? {
         if index(&old).is_some_and(|it| it < snapshot.mark.index) {
-            disk.remove(&old).map_err(io("remove one older than"))?;
+            disk.remove(&old).map_err(io("remove a snapshot older than"))?;
         }
     }
     Ok(())
@@ -135,8 +134,8 @@ fn head(snapshot: &SnapshotFile) -> Vec<u8> {
 /// Loads the newest snapshot, if there is one.
 ///
 /// # Errors
-/// [`Error::Damaged`] when it does not verify: it had been synced before it got its name, so this is decay, and
-/// to fall back to an older one in silence would forget acknowledged changes.
+/// [`Error::Damaged`] if it fails verification. It was synced before being renamed, so this is corruption, and silently
+/// falling back to an older snapshot would lose acknowledged changes.
 pub(super) fn load(disk: &dyn Disk, names: &[String]) -> Result<Option<SnapshotFile>, Error> {
     let Some(name) = names.iter().max_by_key(|it| index(it)).filter(|it| index(it).is_some()) else {
         return Ok(None);
@@ -151,9 +150,9 @@ pub(super) fn load(disk: &dyn Disk, names: &[String]) -> Result<Option<SnapshotF
         return Err(Error::Version { file: name.clone(), found: version, supported: VERSION });
     }
     if bytes[12..16] != crc32fast::hash(&bytes[16..]).to_le_bytes() {
-        return Err(damaged("the checksum is wrong"));
+        return Err(damaged("the checksum does not match"));
     }
-    parse(&bytes).map(Some).ok_or_else(|| damaged("the lengths disagree"))
+    parse(&bytes).map(Some).ok_or_else(|| damaged("the lengths are inconsistent"))
 }
 
 fn parse(bytes: &Bytes) -> Option<SnapshotFile> {

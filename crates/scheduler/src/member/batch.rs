@@ -1,25 +1,24 @@
-//! Messages of a size that travels.
+//! Splits oversized append messages.
 //!
-//! raft puts what a member lacks into one message, however much that is; the wire takes no message that large, and a
-//! member that is far behind would be sent the same again and again. So an append goes in parts, each of which its
-//! receiver takes for a whole one.
+//! raft-rs puts all of a follower's missing entries in one message. The transport would reject a very large one, so a
+//! lagging follower would be sent it forever. Each part is a valid append on its own.
 
 use std::mem;
 
 use raft::eraftpb::{Entry, Message, MessageType};
 
-/// Bytes of an entry in a message beside context and data, at most.
+/// Upper bound on an entry's encoded size, excluding context and data.
 pub(super) const ENTRY_OVERHEAD: usize = 32;
 
-/// An append has no more entries, however small they are: the wire does not take more.
+/// The transport's limit on entries per append.
 const ENTRIES_MAX: usize = 1 << 15;
 
-/// About what an entry takes in a message.
+/// Estimates an entry's encoded size.
 pub(super) fn entry_bytes(entry: &Entry) -> usize {
     entry.data.len() + entry.context.len() + ENTRY_OVERHEAD
 }
 
-/// Returns the messages with each append split into such of at most `bytes_max` of entries, or one entry.
+/// Splits each append into parts with at most `bytes_max` of entries, or a single entry.
 pub(super) fn split(messages: Vec<Message>, bytes_max: usize) -> Vec<Message> {
     if messages.iter().all(|it| fits(it, bytes_max)) {
         return messages;
@@ -92,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn an_append_goes_in_parts_that_follow_each_other() {
+    fn splits_append_into_consecutive_parts() {
         let whole = append(10, &[40, 40, 1_000, 40, 40, 0, 40]);
         let heartbeat = Message { msg_type: MessageType::MsgHeartbeat, ..Message::default() };
         let parts = split(vec![heartbeat.clone(), whole.clone(), append(17, &[1])], 150);
