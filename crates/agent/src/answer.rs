@@ -1,4 +1,4 @@
-//! Answers what members ask, each question over a connection of its own: orders and signs of life wait for none.
+//! Serves queries from servers. Each uses its own connection, so it cannot delay assignments or heartbeats.
 
 use crate::data::Data;
 use crate::docker::Docker;
@@ -16,14 +16,14 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::timeout;
 
-/// A member that asked takes the connection, and asks, in this time.
+/// Timeout for connecting to the server and receiving its query.
 const ASKED_WITHIN: Duration = Duration::from_secs(5);
-/// A member takes a short answer in this time, or is gone.
+/// Timeout for sending one short response.
 const TAKEN_WITHIN: Duration = Duration::from_secs(10);
-/// So many questions are answered at once.
+/// Maximum number of concurrent queries.
 const QUESTIONS_MAX: usize = 64;
 
-/// Answers questions. Clones share their bound.
+/// Serves queries. Clones share the concurrency limit.
 #[derive(Clone)]
 pub(crate) struct Answerer {
     identity: Identity,
@@ -31,13 +31,12 @@ pub(crate) struct Answerer {
     docker: Docker,
     meter: Meter,
     data: Data,
-    /// The agent's loop, which knows its instances.
+    /// The agent's event loop, which tracks the instances.
     events: mpsc::UnboundedSender<Event>,
     turns: Arc<Semaphore>,
 }
 
 impl Answerer {
-    /// Of these logs, these measurements, and what the loop behind `events` knows.
     pub(crate) fn new(
         identity: Identity,
         shelf: Shelf,
@@ -49,14 +48,14 @@ impl Answerer {
         Self { identity, shelf, docker, meter, data, events, turns: Arc::new(Semaphore::new(QUESTIONS_MAX)) }
     }
 
-    /// Answers the question that the member at `server` has under this ticket. One more than can be answered at once is
-    /// not taken up, which the member says to who asked.
+    /// Serves the query that `server` holds under `ticket`. Queries over the limit are dropped, which the server
+    /// reports to its caller.
     pub(crate) async fn answer(self, server: String, ticket: u64) {
         let Ok(_turn) = Arc::clone(&self.turns).try_acquire_owned() else {
-            return tracing::warn!("a question is not answered: {QUESTIONS_MAX} are being answered already");
+            return tracing::warn!("dropping a query: {QUESTIONS_MAX} are already in progress");
         };
         if let Err(error) = self.serve(&server, ticket).await {
-            tracing::debug!(server, %error, "a question's connection ended early");
+            tracing::debug!(server, %error, "query connection closed early");
         }
     }
 
@@ -98,7 +97,7 @@ impl Answerer {
 
     async fn tell_orphans(&self, mut link: Link<Stream>) -> Result<(), Error> {
         let (answer, answered) = oneshot::channel();
-        // Where the loop has ended the agent is about to.
+        // If the event loop has exited, the agent is shutting down.
         let _ = self.events.send(Event::Remembers(answer));
         for it in answered.await.unwrap_or_default() {
             let answer = OrphanAnswer::Remembered(Box::new(it));

@@ -1,9 +1,9 @@
-//! A cluster that comes back from a backup, and knows nothing of what was done since.
+//! Restores the cluster state from a backup.
 //!
-//! Containers run on meanwhile, and agents remember. They obey no control plane that is older than the last one they heard,
-//! and containers are named after the entries that launched them. So the log goes on behind every entry that there can have
-//! been ([`first_entry`]). What was launched by those in between is in no assignment, and ended by none: it is an orphan
-//! until somebody decides, and is found as before ([`Gap`]).
+//! Containers keep running in the meantime. Agents ignore a control plane that is older than the last one they heard
+//! from, and containers are named after the log entries that launched them. The log therefore resumes after every index
+//! that could have been used ([`first_entry`]). Containers launched after the backup are in no assignment and are not
+//! stopped: they stay discoverable, as orphans, until an operator decides ([`Gap`]).
 
 use crate::command::{Command, Entry, Principal};
 use crate::state::State;
@@ -11,25 +11,25 @@ use crate::state::level::{JOB_GATES, LEVEL};
 use imbl::OrdMap;
 use model::{Comparison, Gap, Member, Timestamp};
 
-/// So many entries a millisecond since 1970 no cluster has written, and 48 bits are enough for them until the year 2861.
+/// No cluster has written this many entries per millisecond since 1970, and the result fits in 48 bits until the year
+/// 2861.
 const ENTRIES_PER_MS: u64 = 10;
 
-/// Returns the entry with which a log goes on that is restored at `now`: behind all that were acknowledged until then, also
-/// where the log was restored before.
+/// Returns the first index of a log restored at `now`. It exceeds every index acknowledged so far, even after earlier
+/// restores.
 pub const fn first_entry(now: Timestamp) -> u64 {
     now.0.saturating_mul(ENTRIES_PER_MS)
 }
 
 impl State {
-    /// Returns the number of the member with which it is restored: one that nobody had.
+    /// Returns an unused member ID for the restored server.
     pub fn restoring_member(&self) -> u64 {
         self.last_member.max(self.members.keys().next_back().copied().unwrap_or_default()) + 1
     }
 
-    /// Returns the state with which the cluster goes on at `entry`, with this member alone.
+    /// Returns the state that resumes at index `entry`, with `member` as the only server.
     ///
-    /// Deployments that were under way are paused: how they went on nobody knows, and whoever wanted them may not want them
-    /// any more.
+    /// Active deployments are paused, because their progress is unknown and they may no longer be wanted.
     #[must_use]
     pub fn restored(mut self, entry: u64, member: Member) -> Self {
         let id = self.restoring_member();
@@ -43,13 +43,13 @@ impl State {
         (self.readers, self.comparison) = (OrdMap::new(), Comparison::default());
         for deployment in self.active.clone() {
             let (time, moment, command) = (self.time, self.moment, Command::Pause { deployment });
-            // Nothing speaks against it: it is under way.
+            // Cannot fail: the deployment is active.
             let _ = self.apply(Entry { index: self.index + 1, time, moment, principal: Principal::Leader, command });
         }
         self
     }
 
-    /// What the backups did not have from which the cluster was restored.
+    /// Returns the index ranges lost in restores from backups.
     pub fn gaps(&self) -> &[Gap] {
         &self.gaps
     }

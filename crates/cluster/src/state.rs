@@ -1,4 +1,4 @@
-//! The cluster's state, and what can be asked of it.
+//! The replicated cluster state and its queries.
 
 pub(crate) mod access;
 pub mod capacity;
@@ -40,123 +40,120 @@ use std::sync::Arc;
 
 pub use tally::{Part, Tally};
 
-/// From the polite to the hard stop signal where an app does not say, milliseconds; Mesos' own default.
+/// Default time between the stop signal and the kill signal, in milliseconds. Matches Mesos.
 pub const KILL_GRACE_MS: u64 = 3_000;
 
-/// The label by which an app says how long a new instance must live before it counts, in seconds.
+/// The app label that sets how long a new instance must be healthy before it counts, in seconds.
 pub const MIN_LIVE_LABEL: &str = "EKIDEN_MIN_LIVE";
 
-/// The label by which an app says after how many failed health checks in a row an instance leaves discovery.
+/// The app label that sets how many consecutive health check failures deregister an instance.
 pub const LEAVE_AFTER_LABEL: &str = "EKIDEN_LEAVE_AFTER";
 
-/// Everything the cluster knows. A clone is cheap and independent: a snapshot.
+/// The whole cluster state. Clones are cheap, independent snapshots.
 ///
-/// Changed only by [`State::apply`]. The encoded form is the content of raft snapshots; [`State::indexed`] must be
-/// called on a decoded one.
+/// Only [`State::apply`] changes it. Raft snapshots contain its encoded form; call [`State::indexed`] after decoding.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct State {
     pub(crate) cluster: ClusterId,
     pub(crate) index: u64,
     pub(crate) time: Timestamp,
-    /// Absent, that is 0, in what older programs wrote; see `older`.
+    /// Zero in state written by older versions; see `older`.
     #[serde(default)]
     pub(crate) moment: Moment,
-    /// The newest version that anything was given: none is given twice, and none before it, whatever the clocks say.
+    /// The newest version assigned so far. Versions strictly increase, even if clocks go back.
     #[serde(default)]
     pub(crate) newest_version: Version,
     pub apps: OrdMap<AppId, Arc<App>>,
     pub(crate) instances: OrdMap<InstanceId, Arc<Instance>>,
     pub(crate) nodes: OrdMap<NodeId, Arc<Node>>,
     pub(crate) deployments: OrdMap<DeploymentId, Arc<Deployment>>,
-    /// Those of them that are under way.
+    /// The deployments in progress.
     pub(crate) active: OrdSet<DeploymentId>,
-    /// The groups that somebody made, and those removed since the oldest kept version of the tree.
+    /// Explicitly created groups, including those removed since the oldest retained tree version.
     pub(crate) groups: OrdMap<PathId, Arc<Group>>,
-    /// The kept versions of the tree of groups and apps, oldest first; each deployment that changes it makes one.
+    /// The retained versions of the group tree, oldest first. Each deployment that changes the tree adds one.
     pub(crate) tree: OrdSet<Version>,
-    /// Apps that were deleted since the oldest kept version of the tree, by name and by when.
+    /// Apps deleted since the oldest retained tree version, by ID and time of deletion.
     pub graves: OrdMap<AppId, OrdMap<Version, Arc<Grave>>>,
     pub(crate) reservations: OrdMap<InstanceId, Arc<Reservation>>,
     pub settings: Settings,
-    /// How many ports of wanted versions have this service port.
+    /// Reference counts of the service ports in desired versions.
     pub(crate) service_ports: OrdMap<u16, u32>,
     /// Where the search for the next free service port starts.
     pub(crate) next_service_port: u16,
-    /// When something last went from a group that is there, of what is no longer remembered: its version does not fall
-    /// behind that.
+    /// The latest pruned removal from each existing group, as a lower bound for the group's version.
     #[serde(default)]
     pub(crate) removals: OrdMap<PathId, Version>,
-    /// What came of requests that are carried out once, by the entry that did it: the oldest first.
+    /// Results of idempotent requests, by log index.
     #[serde(default)]
     pub(crate) answered: OrdMap<u64, Answered>,
-    /// What is locked and pinned.
+    /// Locks and pins.
     #[serde(default)]
     pub(crate) locks: OrdMap<LockId, Arc<Lock>>,
-    /// What may be written, as [`State::level`] has it; 0 where no member has said what it reads.
+    /// The format version for writes; see [`State::level`]. Zero until a server reports what it supports.
     #[serde(default, skip_serializing_if = "model::is_none_yet")]
     pub(crate) level: u32,
-    /// Who belongs to the control plane; nobody where its founders have not said so yet.
+    /// The control plane servers. Empty until the bootstrap servers have registered.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub(crate) members: OrdMap<u64, Member>,
-    /// Who did.
+    /// IDs of removed servers.
     #[serde(default, skip_serializing_if = "OrdSet::is_empty")]
     pub(crate) former_members: OrdSet<u64>,
-    /// The highest number that a member was given.
+    /// The highest server ID assigned so far.
     #[serde(default, skip_serializing_if = "model::is_none_yet")]
     pub(crate) last_member: u64,
-    /// What each member's program reads, by its id.
+    /// The format version that each server supports, by server ID.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub(crate) readers: OrdMap<u64, u32>,
-    /// The agents whose certificates count no more.
+    /// Agents whose certificates are revoked.
     #[serde(default, skip_serializing_if = "model::is_none_yet")]
     pub(crate) revoked: Revoked,
-    /// By what users are known; the sum of each token.
+    /// API tokens, by hash.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub(crate) tokens: OrdMap<Sum, Arc<Token>>,
-    /// Values that apps have and nobody reads, by path.
+    /// Secrets, by path.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub(crate) secrets: OrdMap<PathId, Arc<Secret>>,
-    /// What apps may ask for, by group.
+    /// Run policies, by group.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub(crate) run_policies: OrdMap<PathId, Arc<RunPolicy>>,
-    /// Groups that go as a whole, by path. None lies in another.
+    /// Groups that are removed as a unit, by path. They do not nest.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub(crate) environments: OrdMap<PathId, Arc<Environment>>,
-    /// What builds have made, by project: the newest last.
+    /// Releases by project, newest last.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub(crate) releases: OrdMap<PathId, Vector<Arc<Release>>>,
-    /// What comparisons have shown of apps' builds, by app: the newest last.
+    /// Performance reports by app, newest last.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub(crate) perf_reports: OrdMap<PathId, Vector<Arc<PerfReport>>>,
-    /// Whether all members have this state.
+    /// The consistency check of the servers' states.
     #[serde(default, skip_serializing_if = "Comparison::is_none")]
     pub(crate) comparison: Comparison,
-    /// The lost nodes that the breaker counts among the silent ones, however long ago they were lost.
+    /// Lost nodes that the circuit breaker still counts as unresponsive, however long ago they were lost.
     #[serde(default, skip_serializing_if = "OrdSet::is_empty")]
     pub(crate) lost_together: OrdSet<NodeId>,
-    /// What the backups did not have from which the cluster was restored.
+    /// Index ranges lost in restores from backups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) gaps: Vec<Gap>,
-    /// How many service ports of the range from which they are chosen are held; follows from `service_ports` and
-    /// `settings`.
+    /// Number of service ports in use within the dynamic range. Derived from `service_ports` and `settings`.
     #[serde(skip)]
     pub(crate) n_service_ports: usize,
-    /// Free room by node, for placement; follows from `nodes`.
+    /// Free capacity per node, for placement. Derived from `nodes`.
     #[serde(skip)]
     pub(crate) capacity: Capacity,
-    /// Who has which external volume; follows from `apps`.
+    /// Users of external volumes. Derived from `apps`.
     #[serde(skip)]
     pub(crate) external: External,
-    /// Few among many; follows from the rest.
+    /// Secondary indexes. Derived from the other fields.
     #[serde(skip)]
     pub(crate) lookups: Lookups,
-    /// Which apps are found under which name; follows from `apps`.
+    /// Apps by service name. Derived from `apps`.
     #[serde(skip)]
     pub(crate) services: Services,
 }
 
 impl PartialEq for State {
-    /// Equal in all that is replicated.
+    /// Compares only the replicated fields.
     fn eq(&self, other: &Self) -> bool {
         (self.cluster, self.index, self.time) == (other.cluster, other.index, other.time)
             && (self.moment, self.newest_version) == (other.moment, other.newest_version)
@@ -184,12 +181,12 @@ impl PartialEq for State {
 }
 
 impl State {
-    /// A cluster that nobody has founded yet.
+    /// Returns the state of a cluster that is not bootstrapped yet.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Rebuilds what follows from the replicated parts; for a state that was just decoded.
+    /// Rebuilds the derived fields of a decoded state.
     #[must_use]
     pub fn indexed(mut self) -> Self {
         self.take_over();
@@ -203,7 +200,7 @@ impl State {
         self
     }
 
-    /// Takes note of an app that has another wanted definition, comes or goes.
+    /// Updates the indexes for an added, changed or removed app definition.
     pub(crate) fn note_wanted(&mut self, before: Option<&AppSpec>, after: Option<&AppSpec>) {
         if !before.zip(after).is_some_and(|(before, after)| before.shares_all(after)) {
             self.external.replace(before, after);
@@ -211,155 +208,155 @@ impl State {
         }
     }
 
-    /// The cluster's name; `ClusterId(0)` before it was founded.
+    /// Returns the cluster ID, or `ClusterId(0)` before bootstrap.
     pub const fn cluster(&self) -> ClusterId {
         self.cluster
     }
 
-    /// Who belongs to the control plane, by number; nobody where its founders have not said so yet.
+    /// Returns the servers by ID. Empty until the bootstrap servers have registered.
     pub const fn members(&self) -> &OrdMap<u64, Member> {
         &self.members
     }
 
-    /// The number of who becomes a member next. None: its founders have not said yet who they are.
+    /// Returns the ID for the next server, or `None` until the bootstrap servers have registered.
     pub fn next_member(&self) -> Option<u64> {
         (!self.members.is_empty()).then_some(self.last_member + 1)
     }
 
-    /// Whether there was such a member, which was removed.
+    /// Returns whether the server with this ID was removed.
     pub fn is_former_member(&self, id: u64) -> bool {
         self.former_members.contains(&id)
     }
 
-    /// Whether an agent's certificate counts no more that says `since` which entry it is taken in.
+    /// Returns whether an agent's certificate is revoked. `since` is the admission index in the certificate.
     pub fn is_revoked(&self, agent: u64, since: u64) -> bool {
         self.revoked.has(agent, since)
     }
 
-    /// The last applied entry.
+    /// Returns the index of the last applied entry.
     pub const fn index(&self) -> u64 {
         self.index
     }
 
-    /// The last applied entry's time by the members' wall clocks: for people, never to count by. It may go back.
+    /// Returns the wall-clock time of the last applied entry. It can go backwards, so use it only for display.
     pub const fn time(&self) -> Timestamp {
         self.time
     }
 
-    /// The last applied entry's moment: what every delay and every deadline is counted by. It never goes back.
+    /// Returns the monotonic cluster time of the last applied entry. All delays and deadlines use it.
     pub const fn moment(&self) -> Moment {
         self.moment
     }
 
-    /// What clocks show at `now`, which is later than the last applied entry.
+    /// Converts `now`, a cluster time after the last applied entry, to wall-clock time.
     pub const fn clock(&self, now: Moment) -> Timestamp {
         self.time.plus_ms(now.since_ms(self.moment))
     }
 
-    /// Every app, by id; also those that are being removed.
+    /// Returns all apps in ID order, including those being removed.
     pub fn apps(&self) -> impl DoubleEndedIterator<Item = &Arc<App>> {
         self.apps.values()
     }
 
-    /// How many apps there are.
+    /// Returns the number of apps.
     pub fn n_apps(&self) -> usize {
         self.apps.len()
     }
 
-    /// One app; also one that is being removed.
+    /// Returns an app, even if it is being removed.
     pub fn app(&self, id: &AppId) -> Option<&Arc<App>> {
         self.apps.get(id)
     }
 
-    /// The app that users see under this id: there and not being removed.
+    /// Returns an app, unless it is being removed.
     pub fn live_app(&self, id: &AppId) -> Option<&Arc<App>> {
         self.apps.get(id).filter(|it| !it.removing)
     }
 
-    /// Every instance, oldest first; also ended ones that were not yet confirmed removed.
+    /// Returns all instances, oldest first, including exited ones whose removal is not confirmed yet.
     pub fn instances(&self) -> impl DoubleEndedIterator<Item = &Arc<Instance>> {
         self.instances.values()
     }
 
-    /// How many instances there are.
+    /// Returns the number of instances.
     pub fn n_instances(&self) -> usize {
         self.instances.len()
     }
 
-    /// One instance.
+    /// Returns an instance.
     pub fn instance(&self, id: InstanceId) -> Option<&Arc<Instance>> {
         self.instances.get(&id)
     }
 
-    /// An app's instances, oldest first.
+    /// Returns an app's instances, oldest first.
     pub fn instances_of<'a>(&'a self, app: &'a App) -> impl Iterator<Item = &'a Arc<Instance>> {
         app.instances.iter().inspect(|_| work::did(1)).filter_map(|it| self.instances.get(it))
     }
 
-    /// A node's instances, oldest first.
+    /// Returns a node's instances, oldest first.
     pub fn instances_on<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = &'a Arc<Instance>> {
         node.instances.iter().inspect(|_| work::did(1)).filter_map(|it| self.instances.get(it))
     }
 
-    /// Every node, by name.
+    /// Returns all nodes, ordered by name.
     pub fn nodes(&self) -> impl Iterator<Item = &Arc<Node>> {
         self.nodes.values()
     }
 
-    /// How many nodes there are.
+    /// Returns the number of nodes.
     pub fn n_nodes(&self) -> usize {
         self.nodes.len()
     }
 
-    /// One node.
+    /// Returns a node.
     pub fn node(&self, id: &NodeId) -> Option<&Arc<Node>> {
         self.nodes.get(id)
     }
 
-    /// When the next of the resting nodes has rested.
+    /// Returns when the next node cooldown ends.
     pub(crate) fn next_trial(&self, now: Moment) -> Option<Moment> {
         let nodes = self.lookups.resting.iter().filter_map(|it| self.nodes.get(it));
         let rests = |it: &Arc<Node>| if let Trust::Rests(until) = it.trust(now) { Some(until) } else { None };
         nodes.filter_map(rests).min()
     }
 
-    /// The kept releases of all projects, by project, the newest last.
+    /// Returns the retained releases by project, newest last.
     pub fn releases(&self) -> impl Iterator<Item = (&PathId, &Arc<Release>)> {
         self.releases.iter().flat_map(|(project, all)| all.iter().map(move |it| (project, it)))
     }
 
-    /// What comparisons have shown, by app, the newest last.
+    /// Returns the performance reports by app, newest last.
     pub fn perf_reports(&self) -> impl Iterator<Item = (&PathId, &Arc<PerfReport>)> {
         self.perf_reports.iter().flat_map(|(app, all)| all.iter().map(move |it| (app, it)))
     }
 
-    /// A release of a project.
+    /// Returns a project's release by name.
     pub fn release(&self, project: &PathId, name: &str) -> Option<&Arc<Release>> {
         self.releases.get(project)?.iter().find(|it| it.name == name)
     }
 
-    /// Every deployment that is under way or still remembered, oldest first.
+    /// Returns all active and retained deployments, oldest first.
     pub fn deployments(&self) -> impl DoubleEndedIterator<Item = &Arc<Deployment>> {
         self.deployments.values()
     }
 
-    /// One deployment.
+    /// Returns a deployment.
     pub fn deployment(&self, id: DeploymentId) -> Option<&Arc<Deployment>> {
         self.deployments.get(&id)
     }
 
-    /// The deployments that are under way, oldest first.
+    /// Returns the active deployments, oldest first.
     pub fn active_deployments(&self) -> impl Iterator<Item = &Arc<Deployment>> {
         self.active.iter().filter_map(|it| self.deployments.get(it))
     }
 
-    /// How many deployments are under way.
+    /// Returns the number of active deployments.
     pub fn n_active_deployments(&self) -> usize {
         self.active.len()
     }
 
-    /// When a deployment has failed if nothing comes closer till then, as [`Deployment::due`] has it; a job that it runs has
-    /// all the time that the job may take.
+    /// Returns when a deployment fails unless it makes progress: [`Deployment::due`], extended by the timeout of any
+    /// job that it is running.
     pub fn fails_at(&self, deployment: &Deployment) -> Option<Moment> {
         let due = deployment.due()?;
         let runs = deployment.changes.iter().filter(|(_, it)| it.runs && !it.settled);
@@ -370,49 +367,48 @@ impl State {
         Some(tries.map(|it| it.plus_ms(deployment.deadline_ms)).fold(due, Moment::max))
     }
 
-    /// What a deployment does to an app, while it holds it.
+    /// Returns the change that an app's active deployment makes to it.
     pub fn change_of(&self, app: &App) -> Option<&model::Change> {
         self.deployments.get(&app.deployment?)?.changes.get(&app.id)
     }
 
-    /// The apps inside a group, at any depth, by id; also those that are being removed.
+    /// Returns the apps in a group at any depth, in ID order, including those being removed.
     pub fn apps_in(&self, group: &PathId) -> impl Iterator<Item = &Arc<App>> {
         let group = group.clone();
         self.apps.range(group.first_inside()..).map(|(_, it)| it).take_while(move |it| group.contains(it.id.as_str()))
     }
 
-    /// The groups that somebody made and that are there, by path; not those that are only the path of an app.
+    /// Returns the explicitly created groups in path order. Excludes groups that an app's path only implies.
     pub fn groups(&self) -> impl Iterator<Item = &Arc<Group>> {
         self.groups.values().filter(|it| it.current().is_some())
     }
 
-    /// A group that somebody made, and that is there.
+    /// Returns an explicitly created group, if it exists.
     pub fn group(&self, id: &PathId) -> Option<&Arc<Group>> {
         self.groups.get(id).filter(|it| it.current().is_some())
     }
 
-    /// The groups inside a group, at any depth, that somebody made; also those that are remembered only.
+    /// Returns the explicitly created subgroups at any depth, including removed ones that are still retained.
     fn groups_in(&self, group: &PathId) -> impl Iterator<Item = &Arc<Group>> {
         let group = group.clone();
         let first = PathId::from(&group.first_inside());
         let there = self.groups.range(first..).map(|(_, it)| it);
-        // The root is the first inside itself.
+        // The root's range starts with the root itself.
         there.skip_while(|it| it.id.is_root()).take_while(move |it| group.contains(it.id.as_str()))
     }
 
-    /// Whether there is a group of this path: made by somebody, the path of one that is, or of an app.
+    /// Returns whether a group exists, explicitly or as an ancestor of a group or app.
     pub fn has_group(&self, id: &PathId) -> bool {
         let made_inside = || self.groups_in(id).any(|it| it.current().is_some());
         id.is_root() || self.group(id).is_some() || self.apps_in(id).any(|it| !it.removing) || made_inside()
     }
 
-    /// The kept versions of the tree of groups and apps, oldest first.
+    /// Returns the retained versions of the group tree, oldest first.
     pub fn tree_versions(&self) -> impl DoubleEndedIterator<Item = Version> {
         self.tree.iter().copied()
     }
 
-    /// Whether there was a group of this path at a version of the tree that is kept: made by somebody, the path of one
-    /// that was, or of an app.
+    /// Returns whether a group existed, explicitly or as an ancestor, at a retained tree version.
     pub fn had_group(&self, id: &PathId, version: Version) -> bool {
         let had_app = |it: &Arc<App>| self.was_there(it, version) && it.versions.get_prev(&version).is_some();
         let buried = || {
@@ -426,7 +422,7 @@ impl State {
                 || buried())
     }
 
-    /// The apps inside a group as they were at a version of the tree.
+    /// Returns a group's apps as of a tree version.
     pub fn apps_at(&self, group: &PathId, version: Version) -> Vec<Arc<AppVersion>> {
         let mut then: BTreeMap<AppId, Arc<AppVersion>> = BTreeMap::new();
         let graves = self.graves.range(group.first_inside()..);
@@ -443,17 +439,17 @@ impl State {
         then.into_values().collect()
     }
 
-    /// Whether an app that has not gone yet had not been removed at a version of the tree.
+    /// Returns whether the app's removal, if any, came after this tree version.
     fn was_there(&self, app: &App, version: Version) -> bool {
         self.removed_in(app).is_none_or(|it| version < it)
     }
 
-    /// When something last went from a group, of what is no longer remembered.
+    /// Returns the version of the latest pruned removal from a group.
     pub fn last_removal(&self, group: &PathId) -> Option<Version> {
         self.removals.get(group).copied()
     }
 
-    /// What was removed from inside a group, and in which version of the tree, as far as that is remembered.
+    /// Returns the retained removals inside a group, each with its tree version.
     pub fn removals_in(&self, group: &PathId) -> impl Iterator<Item = (PathId, Version)> {
         let inside = group.clone();
         let graves =
@@ -465,80 +461,80 @@ impl State {
         buried.chain(going).chain(groups)
     }
 
-    /// The version of the tree from which on an app that is still being removed is not there.
+    /// Returns the tree version that removed an app whose removal is still in progress.
     fn removed_in(&self, app: &App) -> Option<Version> {
         self.deployment(app.deployment.filter(|_| app.removing)?).map(|it| it.version)
     }
 
-    /// The groups that somebody had made by a version of the tree, this one or inside it, as they were then.
+    /// Returns this group and its explicitly created subgroups as of a tree version.
     pub fn groups_at(&self, group: &PathId, version: Version) -> impl Iterator<Item = (&PathId, &GroupSpec)> {
         let around = self.groups.get(group).into_iter().chain(self.groups_in(group));
         around.filter_map(move |it| Some((&it.id, it.at(version)?)))
     }
 
-    /// Every reservation, oldest first.
+    /// Returns all reservations, oldest first.
     pub fn reservations(&self) -> impl Iterator<Item = &Arc<Reservation>> {
         self.reservations.values()
     }
 
-    /// One reservation.
+    /// Returns a reservation.
     pub fn reservation(&self, id: InstanceId) -> Option<&Arc<Reservation>> {
         self.reservations.get(&id)
     }
 
-    /// The reservations on a node whose volumes are to be destroyed now.
+    /// Returns the reservations on a node whose volumes must be deleted now.
     pub fn doomed_on<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = InstanceId> + 'a {
         let doomed = |it: &&Arc<Reservation>| it.doomed && it.holder.is_none();
         node.reservations.iter().filter_map(|it| self.reservations.get(it)).filter(doomed).map(|it| it.id)
     }
 
-    /// Every lock and every pin in force, oldest first.
+    /// Returns all active locks and pins, oldest first.
     pub fn locks(&self) -> impl Iterator<Item = &Arc<Lock>> {
         self.locks.values().filter(|it| it.holds(self.moment))
     }
 
-    /// A lock or a pin that is in force.
+    /// Returns a lock or pin, if it is active.
     pub fn lock(&self, id: LockId) -> Option<&Arc<Lock>> {
         self.locks.get(&id).filter(|it| it.holds(self.moment))
     }
 
-    /// The locks and pins in force on an app, a pod or a group, and on the groups around it.
+    /// Returns the active locks and pins on a path and its ancestors.
     pub fn locks_over(&self, path: &PathId) -> impl Iterator<Item = &Arc<Lock>> {
         let around = (!self.locks.is_empty()).then(|| std::iter::once(path.clone()).chain(path.ancestors()));
         around.into_iter().flatten().flat_map(|it| self.lookups.locks_at(&it)).filter_map(|it| self.lock(it))
     }
 
-    /// The pin of an app or a pod.
+    /// Returns the pin of an app or pod.
     pub fn pin(&self, app: &AppId) -> Option<&Arc<Lock>> {
         self.locks_over(&PathId::from(app)).find(|it| it.pinned.is_some())
     }
 
-    /// What the operator has set.
+    /// Returns the cluster settings.
     pub const fn settings(&self) -> &Settings {
         &self.settings
     }
 
-    /// Whether an instance's node was given up: it may run or not, and counts as neither.
+    /// Returns whether an instance's node is lost, so that its state is unknown.
     pub fn is_unreachable(&self, instance: &Instance) -> bool {
         !self.lookups.lost.is_empty() && self.lookups.lost.contains(&instance.node)
     }
 
-    /// Whether another instance is to take an instance's place elsewhere, because its node is drained or somebody has
-    /// told it to move: not one whose volumes are there, nor a job's, which ends by itself.
+    /// Returns whether an instance must move, because its node is draining or it is marked to move. Instances with
+    /// local volumes stay, and jobs are left to finish.
     pub fn is_to_move(&self, instance: &Instance) -> bool {
         let drains = !self.lookups.draining.is_empty() && self.lookups.draining.contains(&instance.node);
         let is_job = || self.apps.get(&instance.app).is_some_and(|it| it.is_job());
         (drains || instance.moves) && instance.reservation.is_none() && !self.is_unreachable(instance) && !is_job()
     }
 
-    /// Those that were told to move, and have not been told to end yet.
+    /// Returns the instances that are marked to move and not yet stopping.
     pub fn moving(&self) -> impl Iterator<Item = InstanceId> {
         let kinds = self.apps.keys().flat_map(|it| self.kinds(it));
         kinds.filter(|(_, _, one)| one.moves && one.is_wanted()).flat_map(|(_, members, _)| members.ids()).copied()
     }
 
-    /// Why whoever looks for an instance may not find it: it should be in Consul, which its node's agent cannot tell, and
-    /// updates wait for that. Absent: all is well, or does not matter.
+    /// Returns why an instance may not be discoverable: its agent cannot register it in Consul. Returns `None` unless
+    /// updates wait for Consul and the app has services.
     pub fn hidden_by(&self, app: &App, instance: &Instance) -> Option<&str> {
         let is_mute = !self.lookups.mute.is_empty() && self.lookups.mute.contains(&instance.node);
         let is_to_be_found = || !service_names(&app.aim().unwrap_or(&app.current).spec).is_empty();
@@ -546,8 +542,8 @@ impl State {
         self.nodes.get(&instance.node).filter(|_| hides)?.mute.as_deref()
     }
 
-    /// The definition an instance runs: of the version it was launched with, with the newest policy for it; absent
-    /// once the app is gone.
+    /// Returns an instance's definition: the version it was launched with, plus the newest policy that applies. Returns
+    /// `None` once the app is gone.
     pub fn spec_of(&self, instance: &Instance) -> Option<Arc<AppSpec>> {
         let app = self.apps.get(&instance.app)?;
         let launched = app.versions.get(&instance.run)?;
@@ -556,7 +552,7 @@ impl State {
         Some(Arc::new(AppSpec { id: id.clone(), instances: *instances, run: self.told(run), policy }))
     }
 
-    /// What agents are told to run: with an image also where none is named, and with addresses for names of services.
+    /// Returns the run spec that agents receive, with the default image and service addresses filled in.
     pub(crate) fn told(&self, run: &Shared<RunSpec>) -> Shared<RunSpec> {
         let mut run = run.clone();
         if !run.addresses.is_empty() {
@@ -568,7 +564,7 @@ impl State {
         run
     }
 
-    /// Gives an image to what names none. Nobody chose it for its entrypoint: what was said is the whole command.
+    /// Fills in the default image. Its entrypoint is overridden, because the definition gives the whole command.
     fn add_command_image(&self, run: &mut RunSpec) {
         for container in run.pod.iter_mut().flat_map(|it| &mut it.containers).filter(|it| it.image.is_empty()) {
             container.image.clone_from(&self.settings.command_image);
@@ -584,33 +580,33 @@ impl State {
         }
     }
 
-    /// How long a new instance of this policy must have lived before it counts, milliseconds.
+    /// Returns how long a new instance must be healthy before it counts, in milliseconds.
     pub fn min_live_ms(&self, policy: &Policy) -> u64 {
         let label = policy.labels.get(MIN_LIVE_LABEL).and_then(|it| it.parse::<u64>().ok());
         label.map_or(self.settings.min_live_ms, |it| it.saturating_mul(1000))
     }
 
-    /// After how many failures of a health check in a row an instance of this policy leaves discovery.
+    /// Returns how many consecutive health check failures deregister an instance.
     pub fn leave_after(&self, policy: &Policy) -> u32 {
         let label = policy.labels.get(LEAVE_AFTER_LABEL).and_then(|it| it.parse().ok());
         label.unwrap_or(self.settings.leave_after).max(1)
     }
 
-    /// From the polite to the hard stop signal for an instance, milliseconds: what its app says now. Who asked for an
-    /// end that is under way once more has no more patience than the default's.
+    /// Returns an instance's kill grace period in milliseconds, from the app's current definition. A repeated stop
+    /// request caps it at the default.
     pub fn kill_grace_ms(&self, instance: &Instance) -> u64 {
         let given = self.apps.get(&instance.app).and_then(|it| it.current.spec.policy.kill_grace_ms);
         let grace_ms = given.unwrap_or(KILL_GRACE_MS);
         if instance.hurried { grace_ms.min(KILL_GRACE_MS) } else { grace_ms }
     }
 
-    /// Whether an instance is to end now. One that was replaced because its node was lost, and that serves when the node
-    /// is back, ends only when as many others serve as shall (INV-F7).
+    /// Returns whether an instance must stop now. A healthy instance that was replaced while its node was lost keeps
+    /// running after the node returns, until enough others are healthy.
     pub fn ends(&self, instance: &Instance) -> bool {
         let is_needed = |app: &Arc<App>| {
             let serves = app.is_served_by(instance) && !self.is_unreachable(instance);
             let Tally { new, old, .. } = self.tally(app);
-            // Where successors are still to be placed, or an update has room for so many only, those that go make it.
+            // If replacements are still unplaced or an update limits the count, stop it to free capacity.
             let n_there = new.staged + new.running + old.staged + old.running;
             let are_placed = !app.is_turning() && n_there >= app.n_wanted();
             serves && are_placed && new.serving + old.serving < app.n_wanted()
@@ -622,15 +618,15 @@ impl State {
         }
     }
 
-    /// Those of an app's instances that were replaced while their nodes were lost, and whose nodes are back: of these
-    /// [`State::ends`] depends on others.
+    /// Returns the instances that were replaced while their nodes were lost and whose nodes have returned. For these,
+    /// [`State::ends`] depends on other instances.
     pub fn returned(&self, app: &AppId) -> impl Iterator<Item = &Arc<Instance>> {
         let is_back = |it: &Instance| it.goal == Goal::Stop(StopReason::Lost) && !self.is_unreachable(it);
         let kinds = self.kinds(app).filter(move |it| is_back(it.2));
         kinds.flat_map(|it| it.1.ids()).filter_map(|it| self.instances.get(it))
     }
 
-    /// What an instance's agent shall do.
+    /// Returns the assignment for an instance's agent.
     pub fn assignment(&self, instance: &Instance) -> Assignment {
         let stop = self.ends(instance);
         let followed = self.apps.get(&instance.app).and_then(|it| it.followed_by(instance));
@@ -653,7 +649,7 @@ impl State {
     }
 }
 
-/// What a deleted app was at a version of the tree, if it was there.
+/// Returns a deleted app's definition at a tree version, if it existed then.
 fn buried_at(graves: &OrdMap<Version, Arc<Grave>>, version: Version) -> Option<&Arc<AppVersion>> {
     let (_, grave) = graves.iter().find(|(removed, _)| **removed > version)?;
     grave.versions.get_prev(&version).map(|(_, it)| it)

@@ -1,24 +1,24 @@
-//! Counts what a decision looks at: a test shows by it that twice the instances of an app are about the same work.
+//! Counts the work that a decision does, so that tests can show it does not grow with the instance count.
 //!
-//! One unit is an instance, a kind of instances, a value or a node looked at. Nothing is counted outside of tests.
+//! One unit is one instance, kind, value or node visited. Nothing is counted outside tests.
 
 #[cfg(test)]
 thread_local! {
     static DONE: std::cell::Cell<u64> = const { std::cell::Cell::new(0) };
 }
 
-/// Notes work of this size.
+/// Records `units` of work.
 #[cfg(test)]
 pub(crate) fn did(units: usize) {
     DONE.set(DONE.get() + units as u64);
 }
 
-/// Notes work of this size.
+/// Does nothing outside tests.
 #[cfg(not(test))]
 #[inline]
 pub(crate) const fn did(_units: usize) {}
 
-/// What this thread has done while `f` ran.
+/// Returns the work that this thread did while running `f`.
 #[cfg(test)]
 pub(crate) fn of(f: impl FnOnce()) -> u64 {
     let before = DONE.get();

@@ -1,4 +1,4 @@
-//! Connections for threads: one side only sends, the other only receives.
+//! Blocking one-way TLS connections, for use from threads.
 
 use crate::stream::Stream;
 use rustls::pki_types::ServerName;
@@ -8,7 +8,7 @@ use std::net::TcpStream;
 use std::sync::Arc;
 use tokio_rustls::TlsStream;
 
-/// The side that dialled. What the socket does not take at once stays in here, and goes first with the next writing.
+/// The client side, which sends. Data that the socket does not accept is buffered until the next write.
 #[derive(Debug)]
 pub struct Outgoing {
     tls: Box<ClientConnection>,
@@ -25,19 +25,18 @@ impl Outgoing {
         Ok(it)
     }
 
-    /// Has the connection end when what was written is not taken or not acknowledged for so long (RFC 5482).
+    /// Closes the connection if written data stays unsent or unacknowledged for `timeout` (RFC 5482).
     pub fn set_user_timeout(&self, timeout: std::time::Duration) -> io::Result<()> {
         let ms = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX);
         Ok(rustix::net::sockopt::set_tcp_user_timeout(&self.socket, ms)?)
     }
 
-    /// Whether writing waits for the socket.
+    /// Sets whether writes block.
     pub fn set_blocking(&self, blocking: bool) -> io::Result<()> {
         self.socket.set_nonblocking(!blocking)
     }
 
-    /// Writes as much as the socket takes; returns how many of the bytes are on their way or in here. All of them are on
-    /// their way if nothing is [left](Self::has_leftovers).
+    /// Writes as much as the socket accepts, and returns how many bytes were sent or [buffered](Self::has_leftovers).
     pub fn write_some(&mut self, bytes: &[u8]) -> (usize, io::Result<()>) {
         let mut n = 0;
         loop {
@@ -59,7 +58,7 @@ impl Outgoing {
         }
     }
 
-    /// Whether something waits in here for the socket.
+    /// Returns whether data is still buffered.
     pub fn has_leftovers(&self) -> bool {
         self.tls.wants_write()
     }
@@ -71,14 +70,14 @@ impl Read for Outgoing {
     }
 }
 
-/// The side that was dialled.
+/// The server side, which receives.
 #[derive(Debug)]
 pub struct Incoming {
     stream: StreamOwned<ServerConnection, TcpStream>,
 }
 
 impl Incoming {
-    /// Goes on with a connection that a task has accepted, and flushed.
+    /// Converts an accepted and flushed async connection to a blocking one.
     pub fn new(stream: Stream) -> io::Result<Self> {
         let TlsStream::Server(stream) = stream.0 else { return Err(io::ErrorKind::InvalidInput.into()) };
         let (socket, tls) = stream.into_inner();
@@ -87,7 +86,7 @@ impl Incoming {
         Ok(Self { stream: StreamOwned::new(tls, socket) })
     }
 
-    /// Its socket, for time-outs and to end it.
+    /// Returns the socket, for setting timeouts and shutting down.
     pub fn socket(&self) -> &TcpStream {
         &self.stream.sock
     }

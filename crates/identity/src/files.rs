@@ -1,4 +1,4 @@
-//! Files that only their owner may read, each written whole or not at all.
+//! Atomic writes of files that only their owner can read.
 
 use crate::Error;
 use std::fs::{self, DirBuilder, File, OpenOptions};
@@ -6,13 +6,13 @@ use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::Path;
 
-/// Writes a file: a new one, synced, takes the old one's name.
+/// Writes and syncs a temporary file, then renames it into place.
 pub(crate) fn write(dir: &Path, name: &str, text: &str) -> Result<(), Error> {
     let path = dir.join(name);
     let write = || {
         make_dir(dir)?;
         let new = dir.join(format!("{name}.new"));
-        // Whoever had opened what was left there would read along.
+        // Never reuse a leftover file: another process may still have it open.
         let _ = fs::remove_file(&new);
         let mut file = OpenOptions::new().create_new(true).write(true).mode(0o600).open(&new)?;
         file.write_all(text.as_bytes())?;
@@ -24,7 +24,7 @@ pub(crate) fn write(dir: &Path, name: &str, text: &str) -> Result<(), Error> {
     write().map_err(|source| Error::Io { path: path.clone(), source })
 }
 
-/// Reads a file; `None` where it is not there.
+/// Reads a file, or returns `None` if it does not exist.
 pub(crate) fn read(dir: &Path, name: &str) -> Result<Option<String>, Error> {
     let path = dir.join(name);
     match fs::read_to_string(&path) {
@@ -34,13 +34,13 @@ pub(crate) fn read(dir: &Path, name: &str) -> Result<Option<String>, Error> {
     }
 }
 
-/// Removes a file, for good.
+/// Removes a file durably.
 pub(crate) fn remove(dir: &Path, name: &str) -> Result<(), Error> {
     let path = dir.join(name);
     fs::remove_file(&path).and_then(|()| sync(dir)).map_err(|source| Error::Io { path, source })
 }
 
-/// Gives a file another name, for good; false if it is not there any more.
+/// Renames a file durably. Returns false if it does not exist.
 pub(crate) fn rename(dir: &Path, from: &str, to: &str) -> Result<bool, Error> {
     match fs::rename(dir.join(from), dir.join(to)).and_then(|()| sync(dir)) {
         Ok(()) => Ok(true),
@@ -61,7 +61,7 @@ fn make_dir(dir: &Path) -> io::Result<()> {
     }
 }
 
-/// What root writes into the directory of a daemon that is not root is that daemon's to read.
+/// Gives a file created by root to the directory's owner, so that a non-root daemon can read it.
 fn give_to_owner_of(dir: &Path, new: &Path) -> io::Result<()> {
     let (owner, made) = (fs::metadata(dir)?, fs::metadata(new)?);
     if made.uid() == 0 && owner.uid() != 0 {

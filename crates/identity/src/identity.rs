@@ -1,4 +1,4 @@
-//! Papers at work: connections to others and from others, also after the papers were renewed.
+//! This process's TLS identity: connects and accepts with renewable credentials.
 
 use crate::blocking::Outgoing;
 use crate::papers::{Papers, Span, name_of};
@@ -18,25 +18,24 @@ use tokio_rustls::TlsAcceptor;
 const ADDRESS: &str = "address";
 const MEMBERS: &str = "members";
 
-/// Where the member with this data directory is reached, as it said when it started last.
+/// Returns the address that the server with this data directory advertised at its last start.
 pub fn address_of(data_dir: &Path) -> Option<String> {
     files::read(&data_dir.join(crate::FOLDER), ADDRESS).ok().flatten()
 }
 
-/// Keeps where the members are of the cluster that somebody joins, or is an agent of.
+/// Saves the server addresses of the cluster that this server or agent joins.
 pub fn keep_members(data_dir: &Path, members: &BTreeMap<u64, String>) -> Result<(), Error> {
     let text = serde_json::to_string(members).map_err(Error::unusable)?;
     files::write(&data_dir.join(crate::FOLDER), MEMBERS, &text)
 }
 
-/// Where the members were when this one joined them, or told it last, by id; `None`: it is one of those who found the
-/// cluster, or was told nothing yet.
+/// Returns the saved server addresses by ID. Returns `None` for a bootstrap server, or if none were received yet.
 pub fn members_of(data_dir: &Path) -> Result<Option<BTreeMap<u64, String>>, Error> {
     let kept = files::read(&data_dir.join(crate::FOLDER), MEMBERS)?;
-    kept.map(|it| serde_json::from_str(&it).map_err(|_| Error::Damaged { what: "the list of members" })).transpose()
+    kept.map(|it| serde_json::from_str(&it).map_err(|_| Error::Damaged { what: "the server list" })).transpose()
 }
 
-/// What this process proves itself with. A clone is the same one: new papers are for all.
+/// This process's TLS identity. Clones share their credentials, including renewals.
 #[derive(Clone)]
 pub struct Identity {
     inner: Arc<Inner>,
@@ -44,7 +43,7 @@ pub struct Identity {
 
 struct Inner {
     subject: Subject,
-    /// Where new papers are kept; `None`: nowhere.
+    /// Where renewed credentials are saved, if anywhere.
     data_dir: Option<PathBuf>,
     current: RwLock<Arc<Current>>,
     given_up: RwLock<BTreeSet<String>>,
@@ -57,17 +56,17 @@ struct Current {
 }
 
 impl Identity {
-    /// Puts papers to work that are kept nowhere.
+    /// Creates an identity whose credentials are not persisted.
     pub fn new(papers: Papers) -> Result<Self, Error> {
         Self::over(papers, None)
     }
 
-    /// Puts those of a data directory to work; `None`: it has none yet.
+    /// Loads the identity from a data directory, if it has one.
     pub fn load(data_dir: &Path) -> Result<Option<Self>, Error> {
         Papers::load(data_dir)?.map(|it| Self::over(it, Some(data_dir.to_owned()))).transpose()
     }
 
-    /// Keeps papers in a data directory, in place of those that are there, and puts them to work.
+    /// Saves credentials in a data directory, replacing existing ones, and returns their identity.
     pub fn keep(papers: Papers, data_dir: &Path) -> Result<Self, Error> {
         papers.store(data_dir)?;
         Self::over(papers, Some(data_dir.to_owned()))
@@ -79,38 +78,38 @@ impl Identity {
         Ok(Self { inner: Arc::new(Inner { subject, data_dir, current, given_up: RwLock::default() }) })
     }
 
-    /// Who this is.
+    /// Returns the certificate's subject.
     pub fn subject(&self) -> &Subject {
         &self.inner.subject
     }
 
-    /// Where its papers are kept.
+    /// Returns the directory that holds the credentials.
     pub fn data_dir(&self) -> Option<&Path> {
         self.inner.data_dir.as_deref()
     }
 
-    /// How long the certificate is good.
+    /// Returns the certificate's validity period.
     pub fn valid(&self) -> Span {
         self.current().papers.valid()
     }
 
-    /// By what the authorities are known that it believes; the newest last.
+    /// Returns the fingerprints of the trusted CAs, newest last.
     pub fn believes(&self) -> Vec<String> {
         self.current().papers.believes()
     }
 
-    /// The [names](Stream::maker) of the authorities that it believed once, and does not any more.
+    /// Returns the [names](Stream::maker) of the CAs that are no longer trusted.
     pub fn given_up(&self) -> BTreeSet<String> {
         self.inner.given_up.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Keeps new papers, and shows them from the next connection on.
+    /// Saves new credentials and uses them for new connections.
     ///
     /// # Errors
-    /// Also if they are for somebody else.
+    /// Also fails if they are for a different subject.
     pub fn renew(&self, papers: Papers) -> Result<(), Error> {
         if papers.subject() != self.subject() {
-            return Err(Error::unusable(format!("they are for {}", papers.subject().uri())));
+            return Err(Error::unusable(format!("they were issued to {}", papers.subject().uri())));
         }
         if let Some(data_dir) = self.data_dir() {
             papers.store(data_dir)?;
@@ -124,29 +123,29 @@ impl Identity {
         Ok(())
     }
 
-    /// Keeps where others reach this member, for [`address_of`].
+    /// Saves this server's advertised address, for [`address_of`].
     pub fn publish(&self, address: &str) -> Result<(), Error> {
         self.data_dir().map_or(Ok(()), |it| files::write(&it.join(crate::FOLDER), ADDRESS, address))
     }
 
-    /// Dials a member, `host:port`: this one, or any. It is who it should be when this returns; whether it takes this
-    /// side's certificate shows at the first word that it says.
+    /// Connects to `host:port` and verifies that it is server `member`, or any server if `None`. If the peer rejects
+    /// our certificate, the first read fails.
     pub async fn connect(&self, address: &str, member: Option<u64>) -> io::Result<Stream> {
         tls::connect(Arc::clone(&self.current().client), address, member).await
     }
 
-    /// The same over a socket that threads use.
+    /// Like [`Identity::connect`], over a blocking socket.
     pub fn connect_blocking(&self, socket: std::net::TcpStream, member: u64) -> io::Result<Outgoing> {
         Outgoing::new(Arc::clone(&self.current().client), tls::meant(Some(member)), socket)
     }
 
-    /// Speaks with somebody who dialled; [`Stream::subject`] says who it is.
+    /// Accepts a connection. [`Stream::subject`] identifies the peer.
     pub async fn accept(&self, stream: TcpStream) -> io::Result<Stream> {
         let server = Arc::clone(&self.current().server);
         Ok(Stream(TlsAcceptor::from(server).accept(stream).await?.into()))
     }
 
-    /// Why a connection failed, for people, if a certificate is the reason.
+    /// Explains a connection error, if a certificate caused it.
     pub fn why(&self, error: &io::Error) -> Option<String> {
         why::why(error, self.valid(), SystemTime::now())
     }

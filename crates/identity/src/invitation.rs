@@ -1,8 +1,8 @@
-//! Who is invited, and that an invitation is used once.
+//! Single-use join tokens.
 //!
-//! An invitation is a text for one person to carry to one machine: `<fingerprint of the authority>.<id>.<secret>`. The
-//! member on whose disk it was made has a file of it, with the secret's SHA-256 and not the secret; the file gets another
-//! name before the certificate is given. Nothing of it is in the replicated log: it works before there is a cluster.
+//! A token has the form `<CA fingerprint>.<id>.<secret>`. The server that created it keeps a file with the secret's
+//! SHA-256, and renames that file before it hands out the certificate. Tokens are not in the replicated log, so they
+//! work before the cluster exists.
 
 use crate::authority::Authority;
 use crate::papers::{hex, seconds, shown};
@@ -15,74 +15,74 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 use subtle::ConstantTimeEq;
 
-/// An invitation is good for so long, unless something else is said.
+/// Default lifetime of a join token.
 pub const INVITED_FOR: Duration = Duration::from_hours(1);
 
-/// What came of an invitation is known for so long.
+/// How long an expired token's file is kept, in seconds.
 const KNOWN_FOR_S: i64 = 7 * 24 * 3600;
 
 const FOLDER: &str = "invitations";
 const USED: &str = ".used";
 
-/// Who is invited.
+/// The role that a join token grants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Invited {
-    /// A member: a new one, or the one that has this id where its founders are listed.
+    /// A server: a new one, or the one with this ID in the static server list.
     Member(Option<u64>),
-    /// An agent: a new one, or the one whose data directory has this identity already.
+    /// An agent: a new one, or the one with this node ID.
     Agent(Option<u64>),
 }
 
-/// Who comes.
+/// The role of the process that presents a join token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Joiner {
-    /// Somebody who wants to be a member.
+    /// A server.
     Member,
-    /// An agent, and the identity that its data directory has already.
+    /// An agent, with the node ID in its data directory if it has one.
     Agent(Option<u64>),
 }
 
-/// Why an invitation is not taken.
+/// Why a join token is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Refusal {
-    #[error("this is no invitation: copy all of it")]
+    #[error("malformed join token: copy the whole token")]
     None,
-    #[error("the invitation is for another cluster")]
+    #[error("the join token is for a different cluster")]
     Foreign,
-    #[error("this member has not made the invitation: dial the member on whose machine it was made")]
+    #[error("this server did not create the join token: connect to the server that did")]
     Unknown,
-    #[error("the invitation was used already: make another one")]
+    #[error("the join token was already used; create a new one")]
     Used,
-    #[error("the invitation was good until {}, and here it is {} now: make another one", shown(*until), shown(*now))]
+    #[error("join token expired at {} (server time: {}); create a new one", shown(*until), shown(*now))]
     Expired { until: i64, now: i64 },
-    #[error("the invitation is for {invited}: type `ekiden {role} join`")]
+    #[error("the join token is for {invited}: run `ekiden {role} join`")]
     OtherRole { invited: &'static str, role: &'static str },
     #[error(
-        "the data directory is that of node {number:016x} already, and the invitation is for a new one: take an empty \
-         directory, or make an invitation with `agent --node-id {number:016x}`"
+        "the data directory belongs to node {number:016x}, but the join token is for a new node: use an empty \
+         directory, or create a token with `ekiden server join-token agent --node-id {number:016x}`"
     )]
     IsSomebody { number: u64 },
-    #[error("the data directory is that of node {number:016x}, and the invitation is for node {invited:016x}")]
+    #[error("the data directory belongs to node {number:016x}, but the join token is for node {invited:016x}")]
     IsOther { number: u64, invited: u64 },
 }
 
 #[derive(Serialize, Deserialize)]
 struct Kept {
     invited: Invited,
-    /// Seconds since 1970.
+    /// Expiry time, in Unix seconds.
     until: i64,
-    /// Of the secret.
+    /// The hash of the secret.
     sha256: String,
 }
 
-/// An invitation that is good, and not used yet.
+/// A valid, unused join token.
 pub(crate) struct Found {
     folder: PathBuf,
     id: String,
     invited: Invited,
 }
 
-/// Makes an invitation, on the machine of a member; `None`: there is no authority in this data directory.
+/// Creates a join token in a server's data directory. Returns `None` if the directory has no CA.
 pub fn invite(data_dir: &Path, invited: Invited, now: SystemTime, good_for: Duration) -> Result<Option<String>, Error> {
     let Some(authority) = Authority::load(data_dir)? else { return Ok(None) };
     let folder = folder(data_dir);
@@ -94,12 +94,12 @@ pub fn invite(data_dir: &Path, invited: Invited, now: SystemTime, good_for: Dura
     Ok(Some(format!("{}.{id}.{secret}", authority.fingerprint())))
 }
 
-/// The authority's fingerprint in an invitation.
+/// Returns the CA fingerprint in a join token.
 pub(crate) fn fingerprint_in(invitation: &str) -> Option<&str> {
     parts(invitation).map(|it| it[0])
 }
 
-/// Looks an invitation up, for who comes with it.
+/// Looks up a join token and validates it for `joiner`.
 pub(crate) fn find(
     data_dir: &Path,
     authority: &Authority,
@@ -118,7 +118,7 @@ pub(crate) fn find(
     };
     let kept = kept.and_then(|it| serde_json::from_str::<Kept>(&it).ok());
     let is_it = |it: &Kept| bool::from(it.sha256.as_bytes().ct_eq(hash(secret).as_bytes()));
-    // Who does not know the secret learns nothing of the invitation.
+    // Reveal nothing about the token without the right secret.
     let Some(kept) = kept.filter(is_it) else { return Ok(Err(Refusal::Unknown)) };
     if is_used {
         return Ok(Err(Refusal::Used));
@@ -130,20 +130,20 @@ pub(crate) fn find(
     Ok(fits(kept.invited, joiner).map(|()| Found { folder, id: id.to_owned(), invited: kept.invited }))
 }
 
-/// Whether who comes is who is invited. An invitation for a new agent makes nobody the agent of a node that is there.
+/// Checks that the token is for this joiner. A token for a new agent cannot take over an existing node.
 fn fits(invited: Invited, joiner: Joiner) -> Result<(), Refusal> {
     match (invited, joiner) {
         (Invited::Member(_), Joiner::Member) | (Invited::Agent(_), Joiner::Agent(None)) => Ok(()),
         (Invited::Agent(Some(invited)), Joiner::Agent(Some(number))) if invited == number => Ok(()),
         (Invited::Agent(None), Joiner::Agent(Some(number))) => Err(Refusal::IsSomebody { number }),
         (Invited::Agent(Some(invited)), Joiner::Agent(Some(number))) => Err(Refusal::IsOther { number, invited }),
-        (Invited::Member(_), Joiner::Agent(_)) => Err(Refusal::OtherRole { invited: "a member", role: "server" }),
+        (Invited::Member(_), Joiner::Agent(_)) => Err(Refusal::OtherRole { invited: "a server", role: "server" }),
         (Invited::Agent(_), Joiner::Member) => Err(Refusal::OtherRole { invited: "an agent", role: "agent" }),
     }
 }
 
 impl Found {
-    /// Who it makes of whom: a new agent gets a number that nobody has, and `admit` says the rest.
+    /// Returns the subject to certify. A new agent gets a random node ID; `admit` decides all other cases.
     pub(crate) fn subject(
         &self,
         cluster: &str,
@@ -157,14 +157,14 @@ impl Found {
         })
     }
 
-    /// Uses it up; of several who do, one succeeds.
+    /// Marks the token as used. Only one of several concurrent callers succeeds.
     pub(crate) fn take(self) -> Result<Result<(), Refusal>, Error> {
         let is_first = files::rename(&self.folder, &self.id, &format!("{}{USED}", self.id))?;
         Ok(if is_first { Ok(()) } else { Err(Refusal::Used) })
     }
 }
 
-/// Three texts of hexadecimal digits, each of its length: one of them is the name of a file.
+/// Splits a token into three fixed-length hex strings. The check is strict because the ID becomes a file name.
 fn parts(invitation: &str) -> Option<[&str; 3]> {
     let parts: Vec<&str> = invitation.trim().split('.').collect();
     let parts: [&str; 3] = parts.try_into().ok()?;
@@ -182,7 +182,7 @@ fn hash(secret: &str) -> String {
     hex(&Sha256::digest(secret.as_bytes()))
 }
 
-/// Removes what nobody asks for any more.
+/// Removes the files of tokens that expired long ago.
 fn tidy(folder: &Path, now: i64) {
     for file in std::fs::read_dir(folder).into_iter().flatten().flatten() {
         let kept = std::fs::read(file.path()).ok().and_then(|it| serde_json::from_slice::<Kept>(&it).ok());

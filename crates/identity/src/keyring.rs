@@ -1,7 +1,7 @@
-//! The keys by which the cluster's secrets are sealed.
+//! The keys that encrypt the cluster's secrets.
 //!
-//! Each member has them in its data directory, beside its papers, and nowhere else: who has the log, a snapshot or what an
-//! API answered has nothing that opens a value. All keys are believed, and one seals; members tell each other theirs.
+//! Keys are stored only in the servers' data directories, so the log, snapshots and API responses are not enough to
+//! decrypt a value. One key encrypts, and any of them can decrypt. Servers exchange their keys.
 
 use crate::papers::{hex, seconds};
 use crate::{Error, files, random};
@@ -13,20 +13,20 @@ use std::time::SystemTime;
 
 const FILE: &str = "secret-keys";
 
-/// How what is sealed is written: this byte, the key's name, the nonce, and what the key has made of the value.
+/// The ciphertext layout: this byte, the key ID, the nonce and the encrypted value.
 const FORMAT: u8 = 1;
 
 const KEY_BYTES: usize = 32;
 const NAME_BYTES: usize = 8;
 const HEAD_BYTES: usize = 1 + NAME_BYTES + NONCE_LEN;
 
-/// A further key seals so long after it was made, seconds: by then every member has it that was not away.
+/// A new key is first used this many seconds after its creation. By then every available server has it.
 const SPREADS_WITHIN_S: i64 = 3600;
 
-/// So many keys are believed.
+/// Maximum number of keys.
 const KEYS_MAX: usize = 100;
 
-/// The keys of a cluster's secrets; at least one.
+/// The secret encryption keys of a cluster. Never empty.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Keyring {
     /// Oldest first.
@@ -35,39 +35,39 @@ pub struct Keyring {
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Key {
-    /// Seconds since 1970.
+    /// Creation time, in Unix seconds.
     made: i64,
     bytes: [u8; KEY_BYTES],
 }
 
-/// Why a value cannot be opened.
+/// Why a value cannot be decrypted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unopened {
-    /// It was sealed by a key that is not among these.
-    #[error("it was sealed by the key {0}, which this member has not got: another one may have it")]
+    /// It was encrypted with a key that is not in this keyring.
+    #[error("it was encrypted with key {0}, which this server does not have; another server may have it")]
     OtherKey(String),
-    /// It was changed, or is another secret's.
-    #[error("it was changed since it was sealed, or was sealed for something else")]
+    /// It was modified, or belongs to another secret.
+    #[error("it was modified after encryption, or encrypted for a different purpose")]
     Changed,
 }
 
 impl Keyring {
-    /// Draws the first key of a cluster.
+    /// Generates the first key of a cluster.
     pub fn found(now: SystemTime) -> Result<Self, Error> {
         Ok(Self { keys: vec![Key::draw(now)?] })
     }
 
-    /// Draws one more, which seals when all members have it.
+    /// Generates another key, which is used once it has had time to reach all servers.
     pub fn add(&mut self, now: SystemTime) -> Result<(), Error> {
         if self.keys.len() >= KEYS_MAX {
-            return Err(Error::unusable(format!("there are {KEYS_MAX} keys: take old ones out of {FILE}")));
+            return Err(Error::unusable(format!("the limit of {KEYS_MAX} keys is reached: remove old ones from {FILE}")));
         }
         self.keys.push(Key::draw(now)?);
         self.keys.sort();
         Ok(())
     }
 
-    /// Believes another member's keys as well; whether any of them is new.
+    /// Adds another server's keys. Returns whether any were new.
     pub fn learn(&mut self, other: &Self) -> bool {
         let before = self.keys.len();
         let new: Vec<_> = other.keys.iter().filter(|it| !self.keys.contains(it)).cloned().collect();
@@ -76,44 +76,44 @@ impl Keyring {
         self.keys.len() > before
     }
 
-    /// Those of a member's data directory; `None`: it has none.
+    /// Loads the keys from a server's data directory, if it has any.
     pub fn load(data_dir: &Path) -> Result<Option<Self>, Error> {
         files::read(data_dir, FILE)?.map(|it| Self::from_text(&it)).transpose()
     }
 
-    /// Keeps them in a member's data directory.
+    /// Saves the keys in a server's data directory.
     pub fn store(&self, data_dir: &Path) -> Result<(), Error> {
         files::write(data_dir, FILE, &self.to_text())
     }
 
-    /// The keys themselves, for another member: whoever has them opens what is in the log.
+    /// Serializes the keys for another server. Anyone who has them can decrypt the secrets in the log.
     pub fn to_text(&self) -> String {
         self.keys.iter().fold(String::new(), |text, it| text + &it.made.to_string() + " " + &hex(&it.bytes) + "\n")
     }
 
-    /// Reads what [`Keyring::to_text`] has written.
+    /// Parses the output of [`Keyring::to_text`].
     pub fn from_text(text: &str) -> Result<Self, Error> {
         let keys: Option<Vec<Key>> = text.lines().map(Key::parse).collect();
-        let damaged = Error::Damaged { what: "the keys of the cluster's secrets" };
+        let damaged = Error::Damaged { what: "the secret encryption keys" };
         let mut keys = keys.filter(|it| (1..=KEYS_MAX).contains(&it.len())).ok_or(damaged)?;
         keys.sort();
         keys.dedup();
         Ok(Self { keys })
     }
 
-    /// Seals a value for a purpose: it opens for no other.
+    /// Encrypts a value. Decrypting it requires the same `purpose`.
     pub fn seal(&self, purpose: &str, value: &[u8], now: SystemTime) -> Result<Vec<u8>, Error> {
         let spread = self.keys.iter().rev().find(|it| it.made + SPREADS_WITHIN_S <= seconds(now));
-        let Some(key) = spread.or(self.keys.first()) else { return Err(Error::unusable("there is no key")) };
+        let Some(key) = spread.or(self.keys.first()) else { return Err(Error::unusable("the keyring is empty")) };
         let nonce: [u8; NONCE_LEN] = random::random()?;
         let mut sealed = value.to_vec();
-        let aead = key.aead().ok_or_else(|| Error::unusable("the key is none"))?;
+        let aead = key.aead().ok_or_else(|| Error::unusable("the key is invalid"))?;
         aead.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::from(purpose), &mut sealed)
             .map_err(|_| Error::unusable("the value is too long"))?;
         Ok([&[FORMAT][..], &key.name(), &nonce, &sealed].concat())
     }
 
-    /// Opens what was sealed for a purpose.
+    /// Decrypts a value that was encrypted for `purpose`.
     pub fn open(&self, purpose: &str, sealed: &[u8]) -> Result<Vec<u8>, Unopened> {
         let Some((head, sealed)) = sealed.split_at_checked(HEAD_BYTES).filter(|it| it.0[0] == FORMAT) else {
             return Err(Unopened::Changed);
@@ -146,7 +146,7 @@ impl Key {
         Some(Self { made: made.parse().ok()?, bytes })
     }
 
-    /// By what it is known: the beginning of its SHA-256.
+    /// Returns the key ID: a prefix of its SHA-256.
     fn name(&self) -> [u8; NAME_BYTES] {
         let sum = Sha256::digest(self.bytes);
         std::array::from_fn(|n| sum[n])
@@ -175,12 +175,12 @@ mod tests {
     }
 
     #[test]
-    fn a_value_opens_for_its_purpose_and_unchanged() {
+    fn decrypts_only_unmodified_values_with_same_purpose() {
         let now = SystemTime::now();
         let keys = Keyring::found(now).unwrap();
         let sealed = keys.seal("/pay/db", VALUE, now).unwrap();
         assert_eq!(keys.open("/pay/db", &sealed).unwrap(), VALUE);
-        assert_ne!(keys.seal("/pay/db", VALUE, now).unwrap(), sealed, "the same value is sealed otherwise each time");
+        assert_ne!(keys.seal("/pay/db", VALUE, now).unwrap(), sealed, "each encryption gives a different ciphertext");
         assert!(!sealed.windows(VALUE.len()).any(|it| it == VALUE));
         assert_eq!(keys.open("/pay/other", &sealed), Err(Unopened::Changed));
         for n in 0..sealed.len() {
@@ -195,13 +195,13 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_key_that_all_have_seals_and_all_are_believed() {
+    fn encrypts_with_newest_propagated_key_and_decrypts_with_all() {
         let now = SystemTime::now();
         let mut keys = Keyring::found(now).unwrap();
         let first = keys.clone();
         let old = keys.seal("a", VALUE, now).unwrap();
         keys.add(later(now)).unwrap();
-        assert!(first.open("a", &keys.seal("a", VALUE, later(now)).unwrap()).is_ok(), "others have not got it yet");
+        assert!(first.open("a", &keys.seal("a", VALUE, later(now)).unwrap()).is_ok(), "the new key has not propagated yet");
         let new = keys.seal("a", VALUE, later(later(now))).unwrap();
         assert!(matches!(first.open("a", &new), Err(Unopened::OtherKey(_))));
         assert_eq!((keys.open("a", &old).unwrap(), keys.open("a", &new).unwrap()), (VALUE.to_vec(), VALUE.to_vec()));
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_kept_for_their_owner_alone() {
+    fn key_file_is_private_and_validated() {
         use std::os::unix::fs::PermissionsExt;
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(Keyring::load(dir.path()).unwrap(), None);

@@ -1,25 +1,24 @@
-//! Who may speak on the link: the cluster's own authority, the certificates that it makes, and TLS by them.
+//! Authentication for cluster RPC: the cluster CA, its certificates and mutual TLS.
 //!
-//! Members and agents know each other by certificates, not by names or addresses of hosts: a certificate says of which
-//! cluster somebody is, and which member or agent ([`Subject`]). Whoever has none comes with an invitation, and leaves
-//! with a certificate.
+//! Servers and agents identify each other by certificate, not by host name or address. A certificate names a cluster
+//! and a server or agent ([`Subject`]). A new host exchanges a join token for one.
 //!
-//! | read | to learn |
+//! | Item | Purpose |
 //! |---|---|
-//! | [`Subject`] | who somebody is, as it stands in a certificate |
-//! | [`Authority`] | who makes certificates, what stands in them, and how its key is replaced |
-//! | [`Papers`] | what somebody proves itself with: a key, a certificate, and whom it believes |
-//! | `tls` | whose certificate is taken for whose |
-//! | [`Identity`] | papers at work: connections, also after they were renewed |
-//! | [`Stream`], `blocking` | a connection, for tasks and for threads |
-//! | `invitation` | who is invited, and that an invitation is used once |
-//! | [`Keyring`] | what the cluster's secrets are sealed with |
-//! | [`registry`] | what somebody who wants a certificate is answered |
-//! | [`enrollment`] | how a certificate is requested without a join token |
-//! | [`rotation`] | how a member follows the cluster's authority |
-//! | `why` | what went wrong, in words |
+//! | [`Subject`] | the identity in a certificate |
+//! | [`Authority`] | certificate issuance and CA key rotation |
+//! | [`Papers`] | a private key, its certificate and the trusted CAs |
+//! | `tls` | peer verification |
+//! | [`Identity`] | connecting and accepting with renewable credentials |
+//! | [`Stream`], `blocking` | async and blocking connections |
+//! | `join_token` | single-use join tokens |
+//! | [`Keyring`] | secret encryption keys |
+//! | [`registry`] | certificate requests and responses |
+//! | [`enrollment`] | certificate requests without a join token |
+//! | [`rotation`] | CA rotation across servers |
+//! | `tls_errors` | explanations of certificate errors |
 //!
-//! Time is an argument, except where a connection is made.
+//! The current time is passed as an argument, except when connecting.
 
 mod authority;
 mod blocking;
@@ -54,30 +53,30 @@ pub use tls::Guest;
 
 use std::path::PathBuf;
 
-/// The folder of a data directory that has all of this.
+/// The subdirectory of a data directory that holds the identity files.
 pub const FOLDER: &str = "identity";
 
-/// Why something about an identity cannot be done.
+/// An error in handling keys, certificates or join tokens.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A file could not be read or written.
-    #[error("cannot use {}", path.display())]
+    #[error("cannot access {}", path.display())]
     Io {
-        /// Which file.
+        /// The file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
-    /// A text is not what it should be: a key, a certificate, an invitation.
-    #[error("{what} cannot be read")]
+    /// A key, certificate or join token is malformed.
+    #[error("cannot read {what}")]
     Damaged {
-        /// What it should be.
+        /// What was being read.
         what: &'static str,
     },
-    /// A certificate could not be made.
-    #[error("cannot make a certificate")]
+    /// A certificate could not be created.
+    #[error("cannot create a certificate")]
     Certify(#[from] rcgen::Error),
-    /// Key and certificates do not go together, or are of a kind that is not spoken.
+    /// The key and certificates do not match, or use an unsupported algorithm.
     #[error("the key and the certificates cannot be used")]
     Unusable(#[source] Box<dyn std::error::Error + Send + Sync>),
 }

@@ -1,4 +1,4 @@
-//! What somebody proves itself with, as it is kept.
+//! Stored TLS credentials.
 
 use crate::subject::Subject;
 use crate::{Error, files};
@@ -12,42 +12,41 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use x509_parser::time::ASN1Time;
 use x509_parser::x509::X509Name;
 
-/// All of it in one file: so a key never stands beside the certificate of another one.
+/// One file holds everything, so the key always matches the certificate.
 const FILE: &str = "papers.pem";
 
-/// A key, the certificate for it, and the authorities whose certificates are believed.
+/// A private key, its certificate and the trusted CAs.
 pub struct Papers {
-    /// The key, the certificate, and what is [behind it](crate::Authority::backing), in this order.
+    /// The key, the certificate and the [CA chain](crate::Authority::backing), in that order.
     text: String,
     key: PrivateKeyDer<'static>,
-    /// All certificates, the own one first.
+    /// All certificates, leaf first.
     chain: Vec<CertificateDer<'static>>,
-    /// Those of them that were made by themselves: the authorities. The last one made the own certificate; there are several
-    /// while one takes the others' place.
+    /// The self-signed CA certificates. The last one issued the leaf; there are several during a rotation.
     authorities: Vec<CertificateDer<'static>>,
     subject: Subject,
     valid: Span,
 }
 
-/// From one moment to another, in seconds since 1970.
+/// A validity period, in Unix seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Span {
-    /// The first second.
+    /// The first valid second.
     pub from: i64,
-    /// The last second.
+    /// The last valid second.
     pub to: i64,
 }
 
-/// A key that there is no certificate for yet.
+/// A new private key and its certificate signing request.
 pub struct Request {
     key: KeyPair,
     text: String,
 }
 
 impl Papers {
-    /// Reads them from PEM, as [`Papers::to_pem`] has it.
+    /// Parses the output of [`Papers::to_pem`].
     pub fn from_pem(text: &str) -> Result<Self, Error> {
-        let damaged = Error::Damaged { what: "a key with its certificates" };
+        let damaged = Error::Damaged { what: "the TLS key and certificates" };
         let key = PrivateKeyDer::from_pem_slice(text.as_bytes());
         let certificates = CertificateDer::pem_slice_iter(text.as_bytes()).collect::<Result<Vec<_>, _>>();
         let (Ok(key), Ok(chain)) = (key, certificates) else { return Err(damaged) };
@@ -57,27 +56,27 @@ impl Papers {
         Ok(Self { text: text.to_owned(), key, chain, authorities, subject, valid })
     }
 
-    /// What [`Papers::store`] keeps. It has the key in it.
+    /// Returns the PEM text that [`Papers::store`] saves, including the private key.
     pub fn to_pem(&self) -> &str {
         &self.text
     }
 
-    /// Those of a data directory; `None`: it has none yet.
+    /// Loads the credentials from a data directory, if it has any.
     pub fn load(data_dir: &Path) -> Result<Option<Self>, Error> {
         files::read(&data_dir.join(crate::FOLDER), FILE)?.map(|it| Self::from_pem(&it)).transpose()
     }
 
-    /// Keeps them in a data directory, in place of those that are there.
+    /// Saves the credentials in a data directory, replacing existing ones.
     pub fn store(&self, data_dir: &Path) -> Result<(), Error> {
         files::write(&data_dir.join(crate::FOLDER), FILE, &self.text)
     }
 
-    /// Whom they are for.
+    /// Returns the certificate's subject.
     pub fn subject(&self) -> &Subject {
         &self.subject
     }
 
-    /// How long the certificate is good.
+    /// Returns the certificate's validity period.
     pub fn valid(&self) -> Span {
         self.valid
     }
@@ -86,7 +85,7 @@ impl Papers {
         self.key.clone_key()
     }
 
-    /// The certificate, and those behind it: a guest knows its authority by them.
+    /// Returns the full chain, in which a joining client finds its CA.
     pub(crate) fn chain(&self) -> Vec<CertificateDer<'static>> {
         self.chain.clone()
     }
@@ -95,7 +94,7 @@ impl Papers {
         &self.authorities
     }
 
-    /// By what the authorities are known that are believed; the newest last.
+    /// Returns the fingerprints of the trusted CAs, newest last.
     pub fn believes(&self) -> Vec<String> {
         self.authorities.iter().map(|it| fingerprint(it)).collect()
     }
@@ -108,19 +107,19 @@ impl fmt::Debug for Papers {
 }
 
 impl Request {
-    /// Draws a key.
+    /// Generates a key.
     pub fn new() -> Result<Self, Error> {
         let key = KeyPair::generate()?;
         let text = CertificateParams::default().serialize_request(&key)?.pem()?;
         Ok(Self { key, text })
     }
 
-    /// What an authority is given: the public key, signed by the private one. Who asks is not in it.
+    /// Returns the signing request: the public key, signed with the private key. It names no subject.
     pub fn to_pem(&self) -> &str {
         &self.text
     }
 
-    /// Makes papers of the key and of what came for it: its certificate, and the authorities'.
+    /// Combines the key with its issued certificate and the CA chain.
     pub fn granted(&self, certificate: &str, authorities: &str) -> Result<Papers, Error> {
         Papers::from_pem(&[&self.key.serialize_pem(), certificate, authorities].concat())
     }
@@ -139,39 +138,39 @@ impl Span {
         Some(Self { from: valid.not_before.timestamp(), to: valid.not_after.timestamp() })
     }
 
-    /// How long the first certificate of a PEM is good.
+    /// Returns the validity period of the first certificate in a PEM text.
     pub fn of_pem(text: &[u8]) -> Option<Self> {
         Self::of(&CertificateDer::from_pem_slice(text).ok()?)
     }
 
-    /// Whether a moment is in it.
+    /// Returns whether `now` is within the period.
     pub fn has(&self, now: SystemTime) -> bool {
         (self.from..=self.to).contains(&seconds(now))
     }
 
-    /// Whether half of it is over: time for the next one.
+    /// Returns whether half the period has passed, so that renewal is due.
     pub fn is_half_over(&self, now: SystemTime) -> bool {
         seconds(now) > self.from.midpoint(self.to)
     }
 }
 
-/// By what the authorities are known whose certificates are in a PEM; in their order there.
+/// Returns the fingerprints of the CA certificates in a PEM text, in order.
 pub fn authorities_in(text: &[u8]) -> Vec<String> {
     let all = CertificateDer::pem_slice_iter(text).filter_map(Result::ok);
     all.filter(|it| is_authority(it)).map(|it| fingerprint(&it)).collect()
 }
 
-/// Whether a certificate was made by itself.
+/// Returns whether a certificate is self-issued.
 pub(crate) fn is_authority(certificate: &[u8]) -> bool {
     maker_of(certificate).is_some_and(|it| name_of(certificate) == Some(it))
 }
 
-/// The name of who made a certificate.
+/// Returns the common name of a certificate's issuer.
 pub(crate) fn maker_of(certificate: &[u8]) -> Option<String> {
     common_name(x509_parser::parse_x509_certificate(certificate).ok()?.1.issuer())
 }
 
-/// The name that a certificate gives to whom it is for.
+/// Returns the common name of a certificate's subject.
 pub(crate) fn name_of(certificate: &[u8]) -> Option<String> {
     common_name(x509_parser::parse_x509_certificate(certificate).ok()?.1.subject())
 }
@@ -180,17 +179,17 @@ fn common_name(name: &X509Name<'_>) -> Option<String> {
     Some(name.iter_common_name().next()?.as_str().ok()?.to_owned())
 }
 
-/// Seconds since 1970.
+/// Converts to Unix seconds.
 pub(crate) fn seconds(time: SystemTime) -> i64 {
     time.duration_since(UNIX_EPOCH).map_or(0, |it| it.as_secs() as i64)
 }
 
-/// A moment, in seconds since 1970, for people.
+/// Formats Unix seconds for display.
 pub fn shown(seconds: i64) -> String {
     ASN1Time::from_timestamp(seconds).map_or_else(|_| seconds.to_string(), |it| it.to_string())
 }
 
-/// By what an authority is known: the first half of its certificate's SHA-256.
+/// Returns a CA's fingerprint: the first half of its certificate's SHA-256.
 pub(crate) fn fingerprint(certificate: &[u8]) -> String {
     hex(&Sha256::digest(certificate)[..16])
 }

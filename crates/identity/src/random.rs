@@ -1,8 +1,8 @@
-//! Numbers that nobody can guess.
+//! Cryptographically secure random numbers.
 
 use crate::{Error, tls};
 
-/// A number that nobody has, for a new agent.
+/// Returns a random node ID for a new agent.
 pub fn random_number() -> Result<u64, Error> {
     random().map(u64::from_be_bytes)
 }
@@ -10,6 +10,6 @@ pub fn random_number() -> Result<u64, Error> {
 pub(crate) fn random<const N: usize>() -> Result<[u8; N], Error> {
     let mut bytes = [0; N];
     let drawn = tls::provider().secure_random.fill(&mut bytes);
-    drawn.map_err(|_| Error::unusable("the machine has no random numbers"))?;
+    drawn.map_err(|_| Error::unusable("the system random number generator failed"))?;
     Ok(bytes)
 }

@@ -1,4 +1,4 @@
-//! What somebody who wants a certificate says, and what a member answers.
+//! Certificate requests and how a server handles them.
 
 use crate::authority::Authority;
 use crate::identity::Identity;
@@ -16,30 +16,31 @@ use std::time::SystemTime;
 
 pub use crate::invitation::Joiner;
 
-/// What is said by who wants a certificate.
+/// A request for a certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Application {
-    /// On what grounds.
+    /// The basis for the request.
     pub claim: Claim,
-    /// The [`Request`], PEM.
+    /// The [`Request`], as PEM.
     pub request: String,
 }
 
-/// On what grounds somebody wants a certificate.
+/// The basis for a certificate request.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Claim {
-    /// It is invited.
+    /// The caller has a join token.
     Invited {
-        /// The invitation.
+        /// The join token.
         invitation: String,
-        /// Who comes.
+        /// The caller's role.
         joiner: Joiner,
     },
-    /// It has one, which is shown, and wants to be for longer what it is.
+    /// The caller presents a certificate and wants to renew it.
     Renewal,
-    /// It is a member, as it shows, and wants the keys that this one has: the authority's, and those of secrets.
+    /// The caller is an authenticated server and wants this server's CA keys and secret encryption keys.
     Keys,
-    /// It has neither a certificate nor a join token. The response is an [`enrollment::Response`](crate::enrollment::Response).
+    /// The caller has neither a certificate nor a join token. The response is an
+    /// [`enrollment::Response`](crate::enrollment::Response).
     Tokenless(Applicant),
 }
 
@@ -61,22 +62,22 @@ pub enum Applicant {
     },
 }
 
-/// What it is answered: a certificate, or why it gets none.
+/// A certificate, or the reason for denying one.
 pub type Answer = Result<Grant, String>;
 
-/// A certificate, and what its owner has to know.
+/// An issued certificate and the data that its owner needs.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Grant {
-    /// The certificate, PEM.
+    /// The certificate, as PEM.
     pub certificate: String,
-    /// What is [behind it](Authority::backing), PEM.
+    /// The [CA chain](Authority::backing), as PEM.
     pub authorities: String,
-    /// For a member: the [authority](Authority::to_pem) itself, so that it can invite and renew as well.
+    /// For servers only: the [CA keys](Authority::to_pem), so that they can issue certificates too.
     pub authority: Option<String>,
-    /// For a member: the keys of the cluster's secrets, as [`Keyring::to_text`] has them.
+    /// For servers only: the secret encryption keys, in the format of [`Keyring::to_text`].
     #[serde(default)]
     pub keys: Option<String>,
-    /// Where the members are of a cluster that is there, `host:port`, by id.
+    /// The `host:port` addresses of an existing cluster's servers, by ID.
     #[serde(default)]
     pub members: BTreeMap<u64, String>,
 }
@@ -99,40 +100,41 @@ impl fmt::Debug for Grant {
 }
 
 impl Grant {
-    /// For whom the certificate is.
+    /// Returns the certificate's subject.
     pub fn subject(&self) -> Option<Subject> {
         Subject::of(&CertificateDer::from_pem_slice(self.certificate.as_bytes()).ok()?)
     }
 }
 
 impl Application {
-    /// For who comes with an invitation; and the authority's fingerprint, by which to know the member that is dialled.
-    /// `None`: the text is no invitation.
+    /// Builds a request from a join token. Also returns the CA fingerprint with which to verify the server. Returns
+    /// `None` if the token is malformed.
     pub fn invited<'a>(invitation: &'a str, joiner: Joiner, request: &Request) -> Option<(Self, &'a str)> {
         let fingerprint = invitation::fingerprint_in(invitation)?;
         let claim = Claim::Invited { invitation: invitation.trim().to_owned(), joiner };
         Some((Self { claim, request: request.to_pem().to_owned() }, fingerprint))
     }
 
-    /// For a member that wants another one's keys.
+    /// Builds a request for another server's keys.
     pub const fn for_keys() -> Self {
         Self { claim: Claim::Keys, request: String::new() }
     }
 
-    /// For who has a certificate.
+    /// Builds a renewal request.
     pub fn renewal(request: &Request) -> Self {
         Self { claim: Claim::Renewal, request: request.to_pem().to_owned() }
     }
 }
 
-/// The keys of the cluster's secrets that a member has, for another one.
+/// Returns this server's secret encryption keys, serialized for another server.
 pub(crate) fn secret_keys(data_dir: &Path) -> Result<Option<String>, Error> {
     Ok(Keyring::load(data_dir)?.map(|it| it.to_text()))
 }
 
-/// Answers an application; `shown` is whose certificate came with it. `admit` decides on who is invited: it says under which
-/// id somebody becomes a member, and of an agent that is there already since which entry of the log it is taken in anew
-/// ([`Subject::since`]); or why not. Waits for the disk.
+/// Handles a certificate request. Blocks on disk I/O.
+///
+/// `shown` is the subject of the caller's certificate. For a join token, `admit` returns the new server's ID, the log
+/// index from which an existing agent is readmitted ([`Subject::since`]), or the reason for denial.
 pub fn answer(
     member: &Identity,
     shown: Option<&Subject>,
@@ -144,19 +146,19 @@ pub fn answer(
         let cause = std::error::Error::source(&error).map(|it| format!(": {it}")).unwrap_or_default();
         format!("{error}{cause}")
     };
-    let Some(data_dir) = member.data_dir() else { return Err("this member keeps no papers".to_owned()) };
+    let Some(data_dir) = member.data_dir() else { return Err("this server does not store TLS credentials".to_owned()) };
     let authority = Authority::load(data_dir).map_err(failed)?;
-    let authority = authority.ok_or("this member has not got the authority's key: ask another one")?;
+    let authority = authority.ok_or("this server does not have the CA key: try another server")?;
     let certify = |subject: &Subject| authority.certify(&application.request, subject, now).map_err(failed);
     let cluster = &member.subject().cluster;
     let is_member = |it: &&Subject| it.cluster == *cluster && matches!(it.role, Role::Member(_));
     let (certificate, role) = match &application.claim {
         Claim::Renewal => {
-            let subject = shown.filter(|it| it.cluster == *cluster).ok_or("there is no certificate to be renewed")?;
+            let subject = shown.filter(|it| it.cluster == *cluster).ok_or("there is no certificate to renew")?;
             (certify(subject)?, None)
         }
         Claim::Keys => {
-            shown.filter(is_member).ok_or("the keys are for members")?;
+            shown.filter(is_member).ok_or("only servers may request the keys")?;
             let (certificate, authorities, authority) = (String::new(), String::new(), Some(authority.to_pem()));
             let keys = secret_keys(data_dir).map_err(failed)?;
             return Ok(Grant { certificate, authorities, authority, keys, members: BTreeMap::new() });

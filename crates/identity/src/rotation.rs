@@ -1,8 +1,7 @@
-//! How a member follows its cluster's authority: a new key is drawn where one is wanted, learnt from others, and stands alone
-//! in the end.
+//! CA rotation: servers generate a new key on request, exchange it, and finally retire the old ones.
 //!
-//! Nobody leads that. Each member looks now and then, and does what follows from the keys that it has, from the clock, and
-//! from what the others have told; so it may be interrupted anywhere, and begun twice.
+//! There is no coordinator. Each server periodically acts on its own keys, its clock and its peers' responses, so a
+//! rotation can be interrupted at any point or started twice.
 
 use crate::authority::Authority;
 use crate::identity::Identity;
@@ -11,43 +10,44 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-/// In the data directory while a new key is wanted, and not drawn yet: for how long the earlier ones are believed, seconds.
+/// This file exists while a rotation request is pending. It holds the overlap in seconds.
 const WANTED: &str = "rotate";
 
-/// In the data directory: the members that had not got the newest key when they were asked last.
+/// This file lists the servers that lacked the newest key at the last check.
 const LACKING: &str = "lacking";
 
-/// What a member has to talk about with the others.
+/// Reasons for a server to exchange keys with its peers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Outlook {
-    /// It has other keys than before, which the others may not know of.
+    /// Its keys have changed, which its peers may not know.
     pub is_new: bool,
-    /// Earlier keys are to be given up as soon as all members have the newest.
+    /// Old keys must be retired as soon as all servers have the newest.
     pub is_due: bool,
 }
 
-/// Asks the member of this data directory to draw a new key, as soon as it runs; the earlier ones are believed for so long.
+/// Requests a rotation from the server that uses this data directory. Old keys stay trusted for `overlap`.
 pub fn want(data_dir: &Path, overlap: Duration) -> Result<(), Error> {
     files::write(&data_dir.join(crate::FOLDER), WANTED, &overlap.as_secs().to_string())
 }
 
-/// Whether the member has not come to that yet.
+/// Returns whether a rotation request is still pending.
 pub fn is_wanted(data_dir: &Path) -> Result<bool, Error> {
     Ok(files::read(&data_dir.join(crate::FOLDER), WANTED)?.is_some())
 }
 
-/// The members that had not got the newest key when this one asked them last.
+/// Returns the servers that lacked the newest key at the last check.
 pub fn lacking(data_dir: &Path) -> Result<Vec<u64>, Error> {
     let text = files::read(&data_dir.join(crate::FOLDER), LACKING)?.unwrap_or_default();
     Ok(text.split_whitespace().filter_map(|it| it.parse().ok()).collect())
 }
 
-/// Has a member follow; `told` is what all others have answered who were asked for their [keys](Authority::to_pem), and
-/// absent where nobody was. It shows a new certificate from then on, where its own is getting old or others are believed
-/// than before. Waits for the disk.
+/// Runs one rotation step. Blocks on disk I/O.
+///
+/// `told` has each peer's [keys](Authority::to_pem), or is `None` if peers were not queried. Also renews the server's
+/// own certificate if it is due or the trusted CAs have changed.
 ///
 /// # Errors
-/// Also where the data directory has no authority. It is tried again at the next look.
+/// Also fails if the data directory has no CA. The next step retries.
 pub fn follow(
     member: &Identity,
     told: Option<&BTreeMap<u64, Option<String>>>,
@@ -55,7 +55,7 @@ pub fn follow(
 ) -> Result<Outlook, Error> {
     let Some(data_dir) = member.data_dir() else { return Ok(Outlook::default()) };
     let folder = data_dir.join(crate::FOLDER);
-    let missing = Error::Damaged { what: "the authority's key, which is gone," };
+    let missing = Error::Damaged { what: "the CA key, which is missing" };
     let mut authority = Authority::load(data_dir)?.ok_or(missing)?;
     let before = authority.fingerprints();
     let wanted = files::read(&folder, WANTED)?;

@@ -1,4 +1,4 @@
-//! One connection of the link.
+//! A cluster RPC connection.
 
 use crate::papers::{fingerprint, is_authority, maker_of};
 use crate::subject::Subject;
@@ -10,31 +10,31 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsStream;
 
-/// A connection of the link, from either side.
+/// Either side of a cluster RPC connection.
 ///
-/// It ends as a plain one does, also where the other side's process was killed and took no leave: what travels here are
-/// frames, and each says how long it is.
+/// A close without TLS `close_notify`, as from a killed process, reads as a normal EOF. That is safe because every
+/// frame carries its length.
 #[derive(Debug)]
 pub struct Stream(pub(crate) TlsStream<TcpStream>);
 
 impl Stream {
-    /// Who is at the other end, by its certificate; `None`: it showed none.
+    /// Returns the peer's subject, or `None` if it presented no certificate.
     pub fn subject(&self) -> Option<Subject> {
         self.0.get_ref().1.peer_certificates()?.first().and_then(|it| Subject::of(it))
     }
 
-    /// Who made the certificate of the other end, by its name; `None`: it showed none.
+    /// Returns the issuer name of the peer's certificate, if it presented one.
     pub fn maker(&self) -> Option<String> {
         self.0.get_ref().1.peer_certificates()?.first().and_then(|it| maker_of(it))
     }
 
-    /// By what the authorities are known that the other end believes, as it shows them.
+    /// Returns the fingerprints of the CAs in the peer's chain, which are those it trusts.
     pub fn believes(&self) -> Vec<String> {
         let shown = self.0.get_ref().1.peer_certificates().unwrap_or_default();
         shown.iter().filter(|it| is_authority(it)).map(|it| fingerprint(it)).collect()
     }
 
-    /// Where the other end is.
+    /// Returns the peer's address.
     pub fn peer_addr(&self) -> io::Result<SocketAddr> {
         self.0.get_ref().0.peer_addr()
     }

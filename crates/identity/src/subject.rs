@@ -1,30 +1,29 @@
-//! Who somebody is, as it stands in a certificate.
+//! The identity in a certificate.
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use std::fmt;
 use x509_parser::extensions::GeneralName;
 
-/// Names of clusters may have any characters; in a URI these stand for themselves.
+/// The characters of a cluster name to percent-encode in a URI.
 const PLAIN: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
-/// What somebody is in its cluster. It is written `member 3`, `agent 0123456789abcdef`.
+/// A role in the cluster, displayed as `member 3` or `agent 0123456789abcdef`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {
-    /// The member of the control plane with this id.
+    /// The server with this Raft member ID.
     Member(u64),
-    /// The agent whose data directory has this identity.
+    /// The agent with this node ID.
     Agent(u64),
 }
 
-/// Who somebody is.
+/// The identity of a server or agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Subject {
-    /// The name of its cluster.
+    /// The cluster name.
     pub cluster: String,
-    /// What it is there.
+    /// The role in the cluster.
     pub role: Role,
-    /// The entry of the log since which an agent is taken in that was invited anew; 0 for everybody else. What it was given
-    /// before counts no more.
+    /// The log index at which an agent was readmitted, or 0. Its earlier certificates are revoked.
     pub since: u64,
 }
 
@@ -38,8 +37,8 @@ impl fmt::Display for Role {
 }
 
 impl Subject {
-    /// The URI that stands in the certificate: `ekiden://ekiden/member/3`, `ekiden://ekiden/agent/0123456789abcdef`, or
-    /// `ekiden://ekiden/agent/0123456789abcdef/4711` of one that was invited anew.
+    /// Returns the URI in the certificate: `ekiden://ekiden/member/3`, `ekiden://ekiden/agent/0123456789abcdef`, or
+    /// `ekiden://ekiden/agent/0123456789abcdef/4711` for a readmitted agent.
     pub fn uri(&self) -> String {
         let cluster = utf8_percent_encode(&self.cluster, PLAIN);
         match (self.role, self.since) {
@@ -49,7 +48,7 @@ impl Subject {
         }
     }
 
-    /// Reads such a URI; each subject has one form only.
+    /// Parses a subject URI. Accepts only the canonical form.
     pub fn from_uri(uri: &str) -> Option<Self> {
         let (cluster, role) = uri.strip_prefix("ekiden://")?.split_once('/')?;
         let (role, since) = match role.split_once('/')? {
@@ -64,7 +63,7 @@ impl Subject {
         Some(Self { cluster, role, since }).filter(|it| it.uri() == uri)
     }
 
-    /// Who a certificate (DER) is for. One that names nobody, or two, is for nobody.
+    /// Returns the subject of a DER certificate, which must have exactly one alternative name.
     pub fn of(certificate: &[u8]) -> Option<Self> {
         let (_, certificate) = x509_parser::parse_x509_certificate(certificate).ok()?;
         let names = certificate.subject_alternative_name().ok()??;
@@ -80,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_subject_has_one_form_and_is_read_back() {
+    fn parses_only_canonical_uris() {
         for (cluster, role, since, uri) in [
             ("ekiden", Role::Member(3), 0, "ekiden://ekiden/member/3"),
             ("ekiden", Role::Agent(0x1f), 0, "ekiden://ekiden/agent/000000000000001f"),

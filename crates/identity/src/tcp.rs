@@ -1,4 +1,4 @@
-//! TCP where packets are lost. By itself it waits for longer and longer, and soon for longer than a node may be silent.
+//! TCP tuning for lossy networks, where exponential backoff soon exceeds the heartbeat timeout.
 
 use futures::future::select_all;
 use rustix::net::sockopt;
@@ -8,16 +8,16 @@ use std::os::fd::AsFd;
 use std::time::Duration;
 use tokio::net::TcpStream;
 
-/// After so long without an answer another attempt is made beside the first: the least that RFC 8305, section 5, advises.
+/// Delay between parallel connection attempts: the minimum that RFC 8305, section 5, recommends.
 const STAGGER: Duration = Duration::from_millis(100);
 
-/// They fill most of the second that TCP waits before it asks again by itself.
+/// Enough attempts to cover most of the second before TCP's first retransmission.
 const ATTEMPTS_MAX: u32 = 8;
 
-/// Connects to the first of the addresses that takes it, and [`hasten`]s the connection.
+/// Connects to the first address that accepts, and applies [`hasten`].
 ///
 /// # Errors
-/// None takes it. Who does not answer is waited for as long as the system does: the caller sets a limit.
+/// Fails if no address accepts. Only the system's timeout applies, so callers should set their own.
 pub async fn reach(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
     let attempt = |n| async move {
         if n > 0 {
@@ -30,11 +30,10 @@ pub async fn reach(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
     Ok(stream)
 }
 
-/// Has little things arrive soon: what is written leaves at once, and what was lost on its way is sent again at a steady
-/// pace.
+/// Disables Nagle's algorithm and enables linear retransmission timeouts, so that small messages arrive quickly.
 ///
 /// # Errors
-/// It is no TCP connection.
+/// Fails if the socket is not TCP.
 pub fn hasten(stream: &impl AsFd) -> io::Result<()> {
     sockopt::set_tcp_nodelay(stream, true)?;
     Ok(sockopt::set_tcp_thin_linear_timeouts(stream, true)?)

@@ -1,7 +1,7 @@
-//! Whose certificate is taken for whose: TLS 1.3, certificates on both sides, names of hosts on none.
+//! Peer verification: mutual TLS 1.3 without host names.
 //!
-//! Who dials means a certain member, or any; that stands where TLS has the name of the host. Nothing is resumed: each
-//! connection shows certificates that are good now, and the side that listens never writes what the other does not read.
+//! The client puts the expected server, or "any", where TLS has the host name. Session resumption is off, so every
+//! connection presents currently valid certificates and the server never writes data that the client does not read.
 
 use crate::papers::{Papers, fingerprint};
 use crate::stream::Stream;
@@ -21,27 +21,27 @@ use std::sync::Arc;
 use tokio::net::lookup_host;
 use tokio_rustls::TlsConnector;
 
-/// Somebody whose certificate is good, and who is not who was meant.
+/// The peer has a valid certificate but is not the expected server.
 #[derive(Debug, thiserror::Error)]
-#[error("{} answers where {meant} was meant", found.as_ref().map_or("somebody".to_owned(), |it| it.role.to_string()))]
+#[error("connected to {}, but expected {meant}", found.as_ref().map_or("an unknown peer".to_owned(), |it| it.role.to_string()))]
 struct Stranger {
     found: Option<Subject>,
     meant: String,
 }
 
-/// Somebody who has no certificate yet, and an invitation: it knows the authority, and will show nothing.
+/// A client that has no certificate yet, and verifies the server by the CA in its join token.
 #[derive(Debug)]
 pub struct Guest {
     config: Arc<ClientConfig>,
 }
 
 impl Guest {
-    /// One who was told the authority's [`fingerprint`](crate::Authority::fingerprint).
+    /// Creates a client that trusts the CA with this [`fingerprint`](crate::Authority::fingerprint).
     pub fn new(fingerprint: &str) -> Result<Self, Error> {
         Self::trusting(Trust::Fingerprint(fingerprint.to_owned()))
     }
 
-    /// A guest that accepts a server of any CA. Its connections are encrypted, but the server is not authenticated.
+    /// Creates a client that accepts any CA. Its connections are encrypted, but the server is not authenticated.
     pub fn unverified() -> Result<Self, Error> {
         Self::trusting(Trust::FirstUse)
     }
@@ -52,18 +52,18 @@ impl Guest {
         Ok(Self { config: Arc::new(config) })
     }
 
-    /// Dials a member, `host:port`.
+    /// Connects to the server at `host:port`.
     pub async fn connect(&self, address: &str) -> io::Result<Stream> {
         connect(Arc::clone(&self.config), address, None).await
     }
 
-    /// Why it does not believe who answered, for people, if that is the reason.
+    /// Explains a connection error, if the server's certificate caused it.
     pub fn why(&self, error: &io::Error) -> Option<String> {
         why::why_of_guest(error)
     }
 }
 
-/// For those who dial.
+/// Builds the client configuration.
 pub(crate) fn client(papers: &Papers) -> Result<Arc<ClientConfig>, Error> {
     let trust = Trust::Authorities(roots(papers)?, papers.subject().cluster.clone());
     let mut config = client_of(trust)?.with_client_auth_cert(papers.chain(), papers.key()).map_err(Error::unusable)?;
@@ -71,7 +71,7 @@ pub(crate) fn client(papers: &Papers) -> Result<Arc<ClientConfig>, Error> {
     Ok(Arc::new(config))
 }
 
-/// For those who are dialled. Who dials may show no certificate: what that one may say is not decided here.
+/// Builds the server configuration. Client certificates are optional; callers authorize each request.
 pub(crate) fn server(papers: &Papers) -> Result<Arc<ServerConfig>, Error> {
     let provider = provider();
     let clients = WebPkiClientVerifier::builder_with_provider(Arc::new(roots(papers)?), Arc::clone(&provider));
@@ -84,17 +84,17 @@ pub(crate) fn server(papers: &Papers) -> Result<Arc<ServerConfig>, Error> {
     Ok(Arc::new(config))
 }
 
-/// Dials a member, `host:port`: this one, or any.
+/// Connects to `host:port`, expecting server `member`, or any server if `None`.
 pub(crate) async fn connect(config: Arc<ClientConfig>, address: &str, member: Option<u64>) -> io::Result<Stream> {
     let addresses: Vec<_> = lookup_host(address).await?.collect();
     let stream = tcp::reach(&addresses).await?;
     Ok(Stream(TlsConnector::from(config).connect(meant(member), stream).await?.into()))
 }
 
-/// What stands for a member where TLS has the name of a host.
+/// Encodes the expected server as a TLS server name.
 pub(crate) fn meant(member: Option<u64>) -> ServerName<'static> {
     let name = member.map_or_else(|| "any.member".to_owned(), |id| format!("{id}.member"));
-    ServerName::try_from(name).expect("two short labels are a name")
+    ServerName::try_from(name).expect("two short labels form a valid DNS name")
 }
 
 fn client_of(trust: Trust) -> Result<rustls::ConfigBuilder<ClientConfig, rustls::client::WantsClientCert>, Error> {
@@ -122,7 +122,7 @@ pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-/// Takes members for members.
+/// Verifies that the peer is the expected server.
 #[derive(Debug)]
 struct Members {
     trust: Trust,
@@ -131,9 +131,9 @@ struct Members {
 
 #[derive(Debug)]
 enum Trust {
-    /// These authorities, for members of this cluster.
+    /// These CAs, for servers of the named cluster.
     Authorities(RootCertStore, String),
-    /// The authority with this fingerprint, which a member shows beside its certificate.
+    /// The CA with this fingerprint, taken from the server's chain.
     Fingerprint(String),
     /// Whichever CA the server presents.
     FirstUse,
@@ -176,8 +176,8 @@ impl ServerCertVerifier for Members {
             return Ok(ServerCertVerified::assertion());
         }
         let name = server_name.to_str();
-        let meant = name.strip_suffix(".member").map_or("a member".to_owned(), |id| match id {
-            "any" => "a member".to_owned(),
+        let meant = name.strip_suffix(".member").map_or("a server".to_owned(), |id| match id {
+            "any" => "a server".to_owned(),
             id => format!("member {id}"),
         });
         Err(CertificateError::Other(OtherError(Arc::new(Stranger { found, meant }))).into())
@@ -189,7 +189,7 @@ impl ServerCertVerifier for Members {
         _certificate: &CertificateDer<'_>,
         _signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Err(rustls::Error::General("TLS 1.2 is not spoken".to_owned()))
+        Err(rustls::Error::General("TLS 1.2 is not supported".to_owned()))
     }
 
     fn verify_tls13_signature(

@@ -1,14 +1,14 @@
-//! What went wrong between two who show each other certificates, in words: with the dates that each of them sees.
+//! Explains certificate errors, including the validity dates and the local time.
 
 use crate::papers::{Span, seconds, shown};
 use rustls::{AlertDescription, CertificateError, Error};
 use std::io;
 use std::time::SystemTime;
 
-/// An authority that is not believed, as the side sees it that does not.
-const FOREIGN: &str = "the authority of another cluster, or by one that was replaced while one of the two was away";
+/// Describes an untrusted issuer.
+const FOREIGN: &str = "another cluster's CA, or by a CA that was rotated while one side was offline";
 
-/// Why a connection failed, if a certificate is the reason; `own` is how long that of this side is good.
+/// Explains a connection error, if a certificate caused it. `own` is the validity of our certificate.
 pub(crate) fn why(error: &io::Error, own: Span, now: SystemTime) -> Option<String> {
     match error.get_ref()?.downcast_ref::<Error>()? {
         Error::InvalidCertificate(theirs) => Some(of_theirs(theirs)),
@@ -17,7 +17,7 @@ pub(crate) fn why(error: &io::Error, own: Span, now: SystemTime) -> Option<Strin
     }
 }
 
-/// The same for who has none.
+/// Like [`why`], for a client without a certificate.
 pub(crate) fn why_of_guest(error: &io::Error) -> Option<String> {
     match error.get_ref()?.downcast_ref::<Error>()? {
         Error::InvalidCertificate(theirs) => Some(of_theirs(theirs)),
@@ -28,35 +28,35 @@ pub(crate) fn why_of_guest(error: &io::Error) -> Option<String> {
 fn of_theirs(error: &CertificateError) -> String {
     match error {
         CertificateError::ExpiredContext { time, not_after } => format!(
-            "its certificate was good until {}, and here it is {} now",
+            "its certificate expired at {} (local time: {})",
             shown(not_after.as_secs() as i64),
             shown(time.as_secs() as i64)
         ),
         CertificateError::NotValidYetContext { time, not_before } => format!(
-            "its certificate is good from {} on, and here it is only {}: one of the two clocks is wrong",
+            "its certificate is not valid until {} (local time: {}): one of the two clocks is wrong",
             shown(not_before.as_secs() as i64),
             shown(time.as_secs() as i64)
         ),
         CertificateError::UnknownIssuer | CertificateError::BadSignature => {
-            format!("its certificate was made by {FOREIGN}")
+            format!("its certificate was issued by {FOREIGN}")
         }
         CertificateError::Other(other) => other.0.to_string(),
-        other => format!("its certificate is not good: {other}"),
+        other => format!("its certificate is invalid: {other}"),
     }
 }
 
 fn of_own(alert: AlertDescription, own: Span, now: SystemTime) -> Option<String> {
     let about = match alert {
-        AlertDescription::CertificateExpired => "our certificate is not good now".to_owned(),
+        AlertDescription::CertificateExpired => "our certificate is expired or not yet valid".to_owned(),
         AlertDescription::UnknownCA | AlertDescription::DecryptError => {
-            format!("our certificate was made by {FOREIGN}")
+            format!("our certificate was issued by {FOREIGN}")
         }
         AlertDescription::BadCertificate
         | AlertDescription::CertificateUnknown
         | AlertDescription::CertificateRequired
-        | AlertDescription::UnsupportedCertificate => "our certificate is not good".to_owned(),
+        | AlertDescription::UnsupportedCertificate => "our certificate is invalid".to_owned(),
         _ => return None,
     };
     let now = shown(seconds(now));
-    Some(format!("the other side says that {about}; it is good {own}, and here it is {now}"))
+    Some(format!("the peer reports that {about}; it is valid {own} (local time: {now})"))
 }

@@ -1,5 +1,4 @@
-//! A place for files that outlive a machine: a directory, or a bucket of an S3-compatible service. Operators name it in the same
-//! words wherever there is one.
+//! Object storage in a directory or an S3-compatible bucket, with one configuration format for all uses.
 
 mod proxy;
 
@@ -16,55 +15,55 @@ use std::sync::Arc;
 /// The time limit of a request that uploads one part. The client's default, 30 seconds, is too short for slow links.
 const UPLOAD_TIMEOUT: &str = "10m";
 
-/// The number of retries of other requests. With few, the cause of a failure reaches the caller before it times out.
+/// Retries for other requests. Kept low so that the cause of a failure reaches the caller before it times out.
 const RETRIES: usize = 4;
 
-/// The smallest part of an upload, in bytes, and the most parts. S3 allows 10 000.
+/// The minimum part size in bytes and the maximum part count of an upload. S3 allows 10,000 parts.
 const PART_SIZE_MIN: u64 = 8 << 20;
 const PARTS_MAX: u64 = 9_000;
 
 /// The number of parts that are uploaded concurrently.
 const CONCURRENT_PARTS: usize = 4;
 
-/// What an operator wrote.
+/// Unvalidated store settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Args {
     /// A directory, or `s3://bucket/prefix`.
     pub store: Option<String>,
-    /// Where an S3-compatible service is, `https://host:port`; Amazon's own.
+    /// The URL of an S3-compatible service, `https://host:port`. Defaults to AWS.
     pub endpoint: Option<String>,
-    /// Its region.
+    /// The S3 region.
     pub region: Option<String>,
-    /// The id of the key by which it knows this machine; that of the environment (`AWS_ACCESS_KEY_ID`).
+    /// The access key ID. Defaults to `AWS_ACCESS_KEY_ID`.
     pub access_key_id: Option<String>,
-    /// A file that has the key's secret.
+    /// A file that contains the secret access key.
     pub secret_access_key_file: Option<PathBuf>,
 }
 
-/// Which place it is, and how one gets in.
+/// A validated store location and its credentials.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
     /// A directory, or `s3://bucket/prefix`.
     pub store: String,
-    /// Where the S3-compatible service is, `https://host:port`; Amazon's own where nobody says it.
+    /// The URL of an S3-compatible service, `https://host:port`. Defaults to AWS.
     pub endpoint: Option<String>,
-    /// Its region.
+    /// The S3 region.
     pub region: Option<String>,
-    /// The id and the secret by which it knows this machine; those of the environment where none is given.
+    /// The access key ID and secret. Read from the environment if `None`.
     pub key: Option<(String, Clear)>,
 }
 
-/// Whether this names a bucket, and no directory.
+/// Returns whether `store` names a bucket rather than a directory.
 pub fn is_bucket(store: &str) -> bool {
     store.strip_prefix("s3://").is_some_and(|it| !it.is_empty() && !it.starts_with('/'))
 }
 
 impl Args {
-    /// What was meant; `default`: the place if none is named.
+    /// Validates the settings, using `default` if no store is given.
     ///
     /// # Errors
-    /// What cannot be used: its key, and why.
+    /// Returns the invalid key and the reason.
     pub fn check(self, default: &str) -> Result<Config, (&'static str, String)> {
         let store = self.store.unwrap_or_else(|| default.to_owned());
         if !is_bucket(&store) && !Path::new(&store).is_absolute() {
@@ -78,17 +77,17 @@ impl Args {
                     .map_err(|error| ("secret_access_key_file", format!("cannot read {}: {error}", file.display())))?;
                 Some((id, Clear::new(secret.trim().as_bytes())))
             }
-            _ => return Err(("access_key_id", "belongs together with secret_access_key_file".to_owned())),
+            _ => return Err(("access_key_id", "must be set together with secret_access_key_file".to_owned())),
         };
         Ok(Config { store, endpoint: self.endpoint, region: self.region, key })
     }
 }
 
 impl Config {
-    /// Opens it: what takes files, and what their names there begin with. A directory has to be there.
+    /// Opens the store and returns it with its key prefix. A directory must already exist.
     ///
     /// # Errors
-    /// Why it cannot be used, in words.
+    /// Returns the reason why the store cannot be used.
     pub fn open(&self) -> Result<(Arc<dyn ObjectStore>, Prefix), String> {
         self.open_with(|it| it.with_retry(RetryConfig { max_retries: RETRIES, ..RetryConfig::default() }))
     }
@@ -113,7 +112,7 @@ impl Config {
             return Ok((Arc::new(objects.with_automatic_cleanup(true)), Prefix::default()));
         };
         let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
-        // Keys and region may also be in the environment, as with all programs that speak to S3.
+        // Credentials and region may also come from the usual AWS environment variables.
         let mut builder = AmazonS3Builder::from_env().with_bucket_name(bucket);
         if let Some(endpoint) = &self.endpoint {
             builder = builder.with_endpoint(endpoint).with_allow_http(endpoint.starts_with("http://"));
@@ -162,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_place_is_refused_with_its_key() {
+    fn invalid_settings_name_the_key() {
         let check = |it: Args| it.check("/var/lib").map(|it| it.store);
         let of = |store: &str| Args { store: Some(store.to_owned()), ..Args::default() };
         assert_eq!(check(Args::default()), Ok("/var/lib".to_owned()));

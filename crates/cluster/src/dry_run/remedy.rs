@@ -1,9 +1,7 @@
-//! What would help an app that waits for a node: the smallest changes of its definition with which all that it misses has
-//! a place.
+//! Suggests the smallest definition changes that would let an app's pending instances be placed.
 //!
-//! What speaks against the nodes says which changes are worth a try ([`Hurdle`]); how large they must be the search for
-//! places says; and each is believed only after it was rehearsed: the change is applied to a copy of the cluster, and
-//! planned and placed as it would be.
+//! The filters that reject nodes ([`Hurdle`]) determine which changes to try, and a placement search determines their
+//! size. Each suggestion is verified by a dry run on a copy of the cluster state.
 
 use crate::command::{Command, Expect, Principal};
 use crate::dry_run::rehearsal::Rehearsal;
@@ -17,61 +15,61 @@ use model::{
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// So many changes are suggested, the smallest first.
+/// Maximum number of suggestions.
 pub const REMEDIES: usize = 3;
 
-/// So many kinds of nodes, by what speaks against them, are looked at: those that lack least.
+/// Maximum number of distinct filter combinations to consider, closest first.
 const KINDS_MAX: usize = 8;
 
-/// Nobody can do with less than this part of what was asked for: such a change would place something that cannot run.
+/// Never suggest less than this fraction (1/n) of a requested resource: the app could not run.
 const LEAST_PART: u64 = 16;
 
-/// A rehearsal ends after so many plans: rolling updates that go instance by instance take one for each.
+/// Maximum planning passes in a dry run. A rolling update can take one per instance.
 const PLANS_MAX: usize = 2_000;
 
-/// A change of a definition that would place what an app misses.
+/// A definition change that would let an app's pending instances be placed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Remedy {
-    /// What is changed.
+    /// The individual changes.
     pub fixes: Vec<Fix>,
-    /// The whole definition with it.
+    /// The definition with the changes applied.
     pub spec: AppSpec,
 }
 
-/// One thing that is changed.
+/// One change to a definition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fix {
-    /// Each instance has so many thousandths of a core, instead of so many.
+    /// Millicores per instance: suggested, current.
     Cpus(u64, u64),
-    /// Each instance has so many bytes of memory, instead of so many.
+    /// Bytes of memory per instance: suggested, current.
     Memory(u64, u64),
-    /// Each instance has so many bytes of disk, instead of so many.
+    /// Bytes of disk per instance: suggested, current.
     Disk(u64, u64),
-    /// There are so many instances, instead of so many.
+    /// Number of instances: suggested, current.
     Instances(u32, u32),
-    /// This host port is any other one.
+    /// Replace this fixed host port with a dynamic one.
     Port(u16),
-    /// An update may stop all old instances first, which frees their fixed host port.
+    /// Let an update stop all old instances first, which frees their fixed host port.
     StopFirst,
-    /// This constraint is taken away.
+    /// Remove this constraint.
     Constraint(Constraint),
-    /// Nodes of any role will do.
+    /// Accept nodes of any role.
     Role,
-    /// This Docker parameter is taken away.
+    /// Remove this Docker parameter.
     Parameter(String),
 }
 
-/// The nodes that are nearest to taking an instance.
+/// The node that comes closest to fitting an instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Closest {
-    /// The first of them, by name.
+    /// The node's name; the first by name if several tie.
     pub node: String,
-    /// All that it lacks.
+    /// The filters that reject it.
     pub lacks: Vec<Hurdle>,
 }
 
-/// The node that is nearest to taking one more instance of an app: it lacks the fewest things, and of these the least.
-/// None if there is no node, or one takes it.
+/// Returns the node that fails the fewest filters, by the smallest margin, for one more instance of `app`. Returns
+/// `None` if there are no nodes or one fits.
 pub fn closest(state: &State, app: &App, now: Moment) -> Option<Closest> {
     let rules = Rules::of(state, app, now);
     let wanted = app.aim().unwrap_or(&app.current).spec.run.resources;
@@ -81,14 +79,14 @@ pub fn closest(state: &State, app: &App, now: Moment) -> Option<Closest> {
     (!lacks.is_empty()).then(|| Closest { node: node.id().to_string(), lacks })
 }
 
-/// The smallest changes that would place all that an app misses, the smallest of them first; none if it misses nothing,
-/// or nothing that its definition says would help.
+/// Returns the changes that would place all of an app's missing instances, smallest first. Empty if none are missing or
+/// no definition change would help.
 pub fn of(state: &State, app: &App, now: Moment) -> Vec<Remedy> {
     let missing = rollout::missing(state, app, now);
     if missing == 0 { Vec::new() } else { that_place(state, app, missing, now) }
 }
 
-/// The smallest changes that would place so many instances of an app elsewhere.
+/// Returns the smallest changes that would place `missing` instances of an app elsewhere.
 pub fn that_place(state: &State, app: &App, missing: u32, now: Moment) -> Vec<Remedy> {
     if app.removing {
         return Vec::new();
@@ -111,7 +109,7 @@ pub fn that_place(state: &State, app: &App, missing: u32, now: Moment) -> Vec<Re
     tried.into_iter().filter(|it| places(state, &it.spec, now)).take(REMEDIES).collect()
 }
 
-/// Whether an app of this definition would have all of its instances, found out by trying it on a copy of the cluster.
+/// Returns whether a dry run of `spec` places all its instances.
 fn places(state: &State, spec: &AppSpec, now: Moment) -> bool {
     let mut rehearsal = Rehearsal::of(state, now);
     let apps = vec![(spec.clone(), Expect::Any)];
@@ -126,8 +124,8 @@ fn places(state: &State, spec: &AppSpec, now: Moment) -> bool {
     })
 }
 
-/// What speaks against nodes, each combination once: those that are met where least is missing first. Nodes that no
-/// definition would help against are left out.
+/// Returns the distinct combinations of filters that reject nodes, closest first. Skips nodes that no definition change
+/// would make eligible.
 fn kinds(state: &State, app: &App, now: Moment) -> Vec<Vec<Hurdle>> {
     let rules = Rules::of(state, app, now);
     let wanted = app.aim().unwrap_or(&app.current).spec.run.resources;
@@ -160,7 +158,7 @@ fn without_amount(it: &Hurdle) -> Hurdle {
     }
 }
 
-/// How far a node is from taking an instance; less is nearer.
+/// How far a node is from fitting an instance; smaller is closer.
 type Distance = (bool, usize, u64);
 
 fn distance(lacks: &[Hurdle], wanted: &Resources) -> Distance {
@@ -174,20 +172,20 @@ fn distance(lacks: &[Hurdle], wanted: &Resources) -> Distance {
     (!lacks.iter().all(Hurdle::yields), lacks.len(), parts.sum())
 }
 
-/// How much of what was asked for is given up, parts per million.
+/// Returns how much of the request a change gives up, in parts per million.
 fn cost(fix: &Fix) -> u64 {
     let part = |now: u64, before: u64| 1_000_000 - now.saturating_mul(1_000_000).checked_div(before).unwrap_or(0);
     match fix {
         Fix::Cpus(now, before) | Fix::Memory(now, before) | Fix::Disk(now, before) => part(*now, *before),
         Fix::Instances(now, before) => part(u64::from(*now), u64::from(*before)),
         Fix::StopFirst => 0,
-        // Somebody may know the port by heart; a rule was made for a reason.
+        // Users may rely on a fixed port, and constraints exist for a reason.
         Fix::Port(_) => 100_000,
         Fix::Constraint(_) | Fix::Role | Fix::Parameter(_) => 500_000,
     }
 }
 
-/// A definition without these hurdles, in which all that is missing has a place; none if that is not enough.
+/// Returns a definition that passes these filters and places all missing instances, if there is one.
 fn mend(state: &State, app: &App, hurdles: &[Hurdle], missing: u32, now: Moment) -> Option<Remedy> {
     let wanted = &app.current.spec;
     let (mut spec, mut fixes, mut short) = (wanted.clone(), Vec::new(), Vec::new());
@@ -195,7 +193,7 @@ fn mend(state: &State, app: &App, hurdles: &[Hurdle], missing: u32, now: Moment)
         match hurdle {
             Hurdle::Cpus(_) | Hurdle::Memory(_) | Hurdle::Disk(_) => short.push(Amount::of(hurdle)?),
             Hurdle::Port(port) => {
-                // In the host network all ports are asked for by one word, and given up by it.
+                // With host networking, one flag makes all ports fixed or dynamic.
                 let gives_all = spec.run.require_ports;
                 let given = |it: &&mut PortSpec| gives_all || it.host_port == WantedHostPort::Fixed(*port);
                 for it in spec.run.ports.iter_mut().filter(given) {
@@ -231,7 +229,7 @@ fn mend(state: &State, app: &App, hurdles: &[Hurdle], missing: u32, now: Moment)
     if short.is_empty() {
         return ground.takes(&spec).then_some(Remedy { fixes, spec });
     }
-    // First all that is short becomes less by the same part, then each as much as the others leave it.
+    // Scale all scarce resources down by the same factor, then raise each as far as the others allow.
     let least = |part: u64| short.iter().fold(spec.clone(), |spec, it| it.set(spec, it.get(wanted) / 4096 * part));
     let part = most(4096 / LEAST_PART, 4096, |part| ground.takes(&least(part)))?;
     let mut spec = least(part);
@@ -246,7 +244,7 @@ fn mend(state: &State, app: &App, hurdles: &[Hurdle], missing: u32, now: Moment)
     Some(Remedy { fixes, spec })
 }
 
-/// The greatest number between both for which something holds, which holds for all smaller ones if it holds for one.
+/// Returns the largest number in the range for which `holds` is true. `holds` must be true for all smaller numbers too.
 fn most(least: u64, greatest: u64, holds: impl Fn(u64) -> bool) -> Option<u64> {
     holds(least).then_some(())?;
     let (mut low, mut high) = (least, greatest);
@@ -257,7 +255,7 @@ fn most(least: u64, greatest: u64, holds: impl Fn(u64) -> bool) -> Option<u64> {
     Some(low)
 }
 
-/// Something of which an instance takes an amount.
+/// A resource that an instance reserves.
 #[derive(Clone, Copy)]
 enum Amount {
     Cpus,
@@ -275,7 +273,7 @@ impl Amount {
         }
     }
 
-    /// What people count it in.
+    /// Returns the granularity of suggestions.
     const fn unit(self) -> u64 {
         match self {
             Self::Cpus => 1,
@@ -295,7 +293,7 @@ impl Amount {
         *self.of_resources(&mut spec.run.resources.clone())
     }
 
-    /// The same definition with another amount; of a pod, the container that has most gives.
+    /// Returns `spec` with a new amount. In a pod, the largest container absorbs the difference.
     fn set(self, mut spec: AppSpec, amount: u64) -> AppSpec {
         let before = self.get(&spec);
         *self.of_resources(&mut spec.run.resources) = amount;
@@ -315,7 +313,7 @@ impl Amount {
     }
 }
 
-/// The nodes as they are when the instances that a change replaces have gone, and how many it is to place there.
+/// The cluster without the instances that a change replaces, and the number to place in it.
 struct Ground<'a> {
     state: State,
     app: &'a App,
@@ -335,7 +333,7 @@ impl<'a> Ground<'a> {
         Self { state: rehearsal.state, app, n: spec.instances, run: Timestamp(u64::MAX), now }
     }
 
-    /// Whether all have a place there.
+    /// Returns whether all instances can be placed.
     fn takes(&self, spec: &AppSpec) -> bool {
         let version = AppVersion {
             run: self.run,

@@ -1,39 +1,38 @@
-//! Instances of several apps that fail their health checks at once: hardly each for itself.
+//! Throttles replacements when instances of several apps fail their health checks together.
 //!
-//! On a machine that is out of breath everybody fails, and so does everybody while a database is away. To replace all of
-//! them at once has machines start what they could not serve anyway, and takes the rest of their breath. So a few are
-//! replaced at a time; the others have the time to recover, and who does stays.
+//! That happens when a node is overloaded or a shared database is down. Replacing them all at once would only add load,
+//! so a few are replaced at a time. Instances that recover in the meantime are kept.
 
 use crate::state::State;
 use model::{App, Health, Instance, InstanceId, Moment, NodeId, StopReason};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// From some that were replaced to the next ones: in this time a machine that was relieved of them answers again.
+/// Pause between batches of replacements, long enough for an overloaded node to recover.
 pub const PAUSE_MS: u64 = 10_000;
 
-/// Fewer apps than that may fail each for itself, and fewer instances are soon replaced.
+/// With fewer apps the failures may be unrelated; fewer instances are quick to replace.
 const APPS_MIN: u32 = 3;
 const INSTANCES_MIN: u32 = 5;
 
-/// Those who are asked how they are, on a node or in the whole cluster.
+/// Health check results for one node or the whole cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Ward {
-    /// So many have answered a health check, or failed to.
+    /// Instances with a health check result.
     pub checked: u32,
-    /// So many of them fail.
+    /// Instances that are failing.
     pub failing: u32,
-    /// Of so many apps.
+    /// Apps that have failing instances.
     pub apps: u32,
 }
 
 impl Ward {
-    /// How many may be replaced at a time, where it is hardly each one's own fault; absent: all.
+    /// Returns how many instances may be replaced at a time, or `None` if the failures look unrelated.
     pub fn at_once(self) -> Option<u32> {
         let is_general = self.apps >= APPS_MIN && self.failing >= INSTANCES_MIN && self.failing * 2 >= self.checked;
         is_general.then_some((self.checked / 20).max(1))
     }
 
-    /// Those on a node; without one, all.
+    /// Counts the instances on `node`, or in the whole cluster if it is `None`.
     fn of(state: &State, node: Option<&NodeId>) -> Self {
         let (mut ward, mut apps) = (Self::default(), BTreeSet::new());
         let mut count = |it: &'_ Instance, n: u32| {
@@ -57,14 +56,15 @@ impl Ward {
     }
 }
 
-/// Why one that is to be replaced is left for now, for people; absent: it is its own fault, as far as can be seen.
+/// Returns a message that explains why an unhealthy instance's replacement is throttled, if it is.
 pub fn why_left(state: &State, app: &App, instance: &Instance) -> Option<String> {
     if instance.health != Health::Failed || app.is_turning() {
         return None;
     }
     let told = |Ward { checked, failing, apps }: Ward, place: &str| {
         format!(
-            "{failing} of {checked} instances {place} fail at once, of {apps} apps, and are replaced a few at a time"
+            "{failing} of {checked} instances {place} are failing across {apps} apps, so they are replaced a few at \
+             a time"
         )
     };
     let there = Ward::of(state, Some(&instance.node));
@@ -72,18 +72,18 @@ pub fn why_left(state: &State, app: &App, instance: &Instance) -> Option<String>
         return Some(told(there, &format!("on {}", instance.node)));
     }
     let all = Ward::of(state, None);
-    all.at_once().map(|_| told(all, "of the cluster"))
+    all.at_once().map(|_| told(all, "in the cluster"))
 }
 
-/// A leader's memory of how many were replaced since when, by node where they are relieved; in the whole cluster, without one.
+/// The leader's record of recent replacements, per throttled node and (key `None`) cluster-wide.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Relief(BTreeMap<Option<NodeId>, (Moment, u32)>);
 
-/// The wards as far as a plan has looked at them.
+/// Tallies cached during one planning pass.
 pub(crate) type Wards = BTreeMap<Option<NodeId>, Ward>;
 
 impl Relief {
-    /// Those among these that are left for now.
+    /// Returns the instances in `stops` whose replacement must wait.
     pub(crate) fn hold(
         &mut self,
         state: &State,
@@ -94,7 +94,7 @@ impl Relief {
         let failing = stops.iter().filter(|it| it.1 == StopReason::Unhealthy).filter_map(|it| state.instance(it.0));
         let mut held = BTreeSet::new();
         for instance in failing {
-            // All apps are looked at only where several instances failed lately.
+            // Scan all apps only if several instances failed recently.
             let may_be_all = self.n_lately(None, now) + 1 >= INSTANCES_MIN;
             let places = [Some(&instance.node), None].into_iter().filter(|it| it.is_some() || may_be_all);
             let limits = places.filter_map(|place| {
@@ -115,7 +115,7 @@ impl Relief {
         held
     }
 
-    /// How many were replaced there within the pause.
+    /// Returns the number of replacements within the current pause.
     fn n_lately(&self, place: Option<&NodeId>, now: Moment) -> u32 {
         self.0.get(&place.cloned()).filter(|it| now < it.0.plus_ms(PAUSE_MS)).map_or(0, |it| it.1)
     }
@@ -126,16 +126,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn many_that_fail_at_once_are_replaced_a_few_at_a_time() {
-        // So many were asked, so many fail, of so many apps: so many go at a time.
+    fn throttles_replacement_of_correlated_failures() {
+        // Columns: checked, failing, apps, batch size.
         for (checked, failing, apps, at_once) in [
-            // An app that is broken, however large it is, and two.
+            // One or two broken apps, of any size.
             (100, 100, 1, None),
             (100, 100, 2, None),
-            // Some here and there.
+            // Scattered failures.
             (4, 4, 4, None),
             (20, 9, 9, None),
-            // A machine that is out of breath, small and large, and a cluster whose database is away.
+            // A small and a large overloaded node, and a cluster whose database is down.
             (5, 5, 3, Some(1)),
             (20, 10, 5, Some(1)),
             (60, 60, 20, Some(3)),

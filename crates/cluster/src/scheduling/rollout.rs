@@ -1,8 +1,8 @@
-//! What one app needs next: how many instances to launch, which to stop.
+//! Decides how many instances of an app to launch and which to stop.
 //!
-//! Decided from sets, never from counters that are kept: whatever happened before, the same instances lead to the same
-//! decision (`docs/marathon.md`, Upgrade strategy). The order of an update is a consequence of two limits: at least
-//! [`UpgradeStrategy::min_healthy`](crate::UpgradeStrategy::min_healthy) instances serve, at most
+//! Decisions depend only on the current instances, never on stored counters, so history does not matter
+//! (`docs/marathon.md`, Upgrade strategy). The order of an update follows from two limits: at least
+//! [`UpgradeStrategy::min_healthy`](crate::UpgradeStrategy::min_healthy) instances are healthy, and at most
 //! [`max_running`](crate::UpgradeStrategy::max_running) exist.
 
 use crate::state::State;
@@ -17,64 +17,64 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::iter::Peekable;
 use std::sync::Arc;
 
-/// What one app needs next.
+/// The next actions for one app.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Decision {
-    /// So many instances of the wanted version are to be launched now.
+    /// Number of instances of the desired version to launch now.
     pub launch: u32,
-    /// These are to end.
+    /// Instances to stop.
     pub stop: Vec<(InstanceId, StopReason)>,
-    /// So many instances of the wanted version are missing, also those that may not be launched yet.
+    /// Missing instances of the desired version, including those that may not be launched yet.
     pub missing: u32,
-    /// So many on lost nodes were given up.
+    /// Number of instances on lost nodes that are due for replacement.
     pub n_lost: u32,
-    /// Those of them that end if all are launched that may be, the most dispensable first.
+    /// The lost instances to stop if all launches succeed, most dispensable first.
     pub lost: Vec<InstanceId>,
-    /// These end too, where another node has a place for a successor of each: their node is drained, and no more may
-    /// exist than are wanted.
+    /// Instances on draining nodes that must stop before their replacement starts. Each stops only if another node has
+    /// capacity for it.
     pub moves: Vec<InstanceId>,
-    /// These were told to move and have no successor yet: the last of those that are launched are theirs.
+    /// Instances marked to move that have no replacement yet. The last launches replace them.
     pub told: Vec<InstanceId>,
-    /// These are to follow the health checks of the wanted version from now on.
+    /// Instances to switch to the desired version's health checks.
     pub follow: Vec<InstanceId>,
-    /// Its deployment is done with it.
+    /// Whether the deployment has finished with this app.
     pub settle: bool,
-    /// Its deployment came closer to its end by it.
+    /// The deployment's progress, if it has improved.
     pub closeness: Option<Closeness>,
-    /// Look again at this time, even if nothing happens: a launch delay or a node's grace ends, or an instance has
-    /// lived for long enough.
+    /// When to decide again even if nothing happens: the end of a backoff, a node's grace period or an instance's
+    /// minimum healthy time.
     pub wake: Option<Moment>,
-    /// A run of it begins now, for this time of its schedule.
+    /// The scheduled time for which a job run starts now.
     pub tick: Option<Timestamp>,
 }
 
 impl Decision {
-    /// Those of the lost ones that are to end when so many of the missing ones are launched: one without a successor
-    /// goes on if its node returns.
+    /// Returns the lost instances to stop after `launched` launches. One without a replacement is kept in case its node
+    /// returns.
     pub fn replaced(&self, launched: u32) -> &[InstanceId] {
         let n = (self.n_lost + launched).saturating_sub(self.missing) as usize;
         &self.lost[..n.min(self.lost.len())]
     }
 }
 
-/// An app's instances by what is to become of them.
+/// An app's instances, grouped by the action they need.
 #[derive(Default)]
 struct Sets<'a> {
-    /// Wanted ones that run what is wanted.
+    /// Up-to-date instances that should run.
     new: Vec<Alike<'a>>,
-    /// Wanted ones that are out of date, while a deployment replaces them.
+    /// Outdated instances that a deployment is replacing.
     old: Vec<Alike<'a>>,
-    /// Wanted ones that run what is wanted, on lost nodes, and were given up.
+    /// Up-to-date instances on lost nodes that are due for replacement.
     lost: Vec<Alike<'a>>,
-    /// Wanted ones that run what is wanted, and whose places others are to take on other nodes.
+    /// Up-to-date instances that must move to other nodes.
     moving: Vec<Alike<'a>>,
-    /// How many of those still hold a container and are on their way out.
+    /// Moving instances that are stopping and still have a container.
     n_moving_stopping: u32,
-    /// Those that end whatever else is decided.
+    /// Instances that stop regardless of other decisions.
     gone: Vec<(InstanceId, StopReason)>,
-    /// How many are on their way out, and still hold a container.
+    /// Instances that are stopping and still have a container.
     n_stopping: u32,
-    /// How many of those are out of date.
+    /// How many of those are outdated.
     n_old_stopping: u32,
     wake: Option<Moment>,
 }
@@ -82,9 +82,9 @@ struct Sets<'a> {
 /// Instances of one kind.
 struct Alike<'a> {
     members: &'a Members,
-    /// One of them, who answers for all.
+    /// A representative instance.
     one: &'a Arc<Instance>,
-    /// Those of the kind that something else is to become of.
+    /// Instances of this kind that are handled separately.
     without: BTreeSet<InstanceId>,
 }
 
@@ -93,7 +93,7 @@ impl<'a> Alike<'a> {
         self.members.ids().len() - self.without.len()
     }
 
-    /// All of them, oldest first.
+    /// Returns the IDs, oldest first.
     fn ids(&self) -> impl DoubleEndedIterator<Item = InstanceId> + use<'a, '_> {
         let all = self.members.ids().iter().inspect(|_| work::did(1));
         all.copied().filter(|it| !self.without.contains(it))
@@ -104,23 +104,23 @@ fn n_of(sets: &[Alike<'_>]) -> u32 {
     sets.iter().map(Alike::len).sum::<usize>() as u32
 }
 
-/// All of these, oldest first.
+/// Returns the IDs in all `sets`, oldest first.
 fn by_age(sets: &[Alike<'_>]) -> Vec<InstanceId> {
     let mut all: Vec<InstanceId> = sets.iter().flat_map(Alike::ids).collect();
     all.sort_unstable();
     all
 }
 
-/// How those leave whose node is drained, or that were told to move.
+/// Limits for migrating instances that are on a draining node or marked to move.
 pub(crate) struct Moves {
-    /// So many have to serve without one that goes.
+    /// Number of instances that must stay healthy when one stops.
     pub(crate) floor: u32,
-    /// The successor runs first. That is so unless the app may never have more instances than it wants.
+    /// Whether the replacement starts first. True unless the app may never exceed its desired count.
     pub(crate) first_launches: bool,
 }
 
 impl Moves {
-    /// Those of an app that aims at this and wants so many.
+    /// Returns the limits for version `aim` with `wanted` instances.
     pub(crate) fn of(aim: &AppVersion, wanted: u32) -> Self {
         let (min_healthy, max_running) = aim.limits();
         let first_launches = max_running > wanted;
@@ -128,13 +128,13 @@ impl Moves {
     }
 }
 
-/// What the app needs next, as of `now`.
+/// Returns the app's next actions as of `now`.
 pub fn decide(state: &State, app: &App, now: Moment) -> Decision {
     let sets = sort(state, app, now);
     let proof = Proof::of(state, app, now);
     let mut decision = Decision { stop: sets.gone.clone(), wake: sets.wake, ..Decision::default() };
     if app.removing && app.is_paused() {
-        // It is neither ended nor kept alive.
+        // A paused removal neither stops nor replaces instances.
     } else if app.removing {
         let left = [&sets.new, &sets.old, &sets.moving, &sets.lost].into_iter().flat_map(|it| by_age(it));
         decision.stop.extend(left.map(|it| (it, StopReason::Removed)));
@@ -163,20 +163,21 @@ fn closeness(state: &State, app: &App, proof: &Proof, sets: &Sets<'_>) -> Closen
     Closeness { serving: serving.min(wanted), left }
 }
 
-/// When an instance has taken too long to start; absent if it runs, or nobody can say.
+/// Returns the launch deadline of a staging instance, unless its node is unreachable.
 pub fn stuck_at(state: &State, instance: &Instance) -> Option<Moment> {
     let limit = state.settings().launch_timeout_ms;
     let staging = instance.condition == Condition::Staging && instance.goal == Goal::Run;
     (staging && limit > 0 && !state.is_unreachable(instance)).then(|| instance.news_at.plus_ms(limit))
 }
 
-/// Whether a deployment is done with the app: as many as wanted have lived as they are, and nothing else is left.
+/// Returns whether a deployment is done with the app: the desired number of instances have been healthy long enough,
+/// and no others remain.
 pub fn is_settled(state: &State, app: &App) -> bool {
     let now = state.moment();
     is_settled_with(state, app, &Proof::of(state, app, now), &sort(state, app, now))
 }
 
-/// Returns when `min_live` ends for the app's new instances, if there are enough of them and all are healthy and ready.
+/// Returns when `min_healthy_time` ends for the app's new instances, if there are enough and all are healthy and ready.
 pub(crate) fn min_live_ends(state: &State, app: &App) -> Option<Moment> {
     let now = state.moment();
     let (proof, sets) = (Proof::of(state, app, now), sort(state, app, now));
@@ -216,7 +217,7 @@ fn is_settled_with(state: &State, app: &App, proof: &Proof, sets: &Sets<'_>) -> 
         return !runs && n_of(&sets.new) <= wanted;
     }
     let done = |it: &Alike<'_>| app.is_judged_as_wanted(it.one) && proof.have_lived(state, app, it);
-    // Where an instance is has nothing to do with what was deployed.
+    // Pending moves do not hold up a deployment.
     n_of(&sets.new) + n_of(&sets.moving) == wanted && sets.new.iter().chain(&sets.moving).all(done)
 }
 
@@ -279,14 +280,15 @@ fn sort<'a>(state: &'a State, app: &App, now: Moment) -> Sets<'a> {
         sets.wake = timers.into_iter().flatten().min();
     }
     if app.is_turning() {
-        // One thing after the other.
+        // Finish the update before migrating.
         sets.new.append(&mut sets.moving);
     }
     sets.gone.sort_unstable_by_key(|it| it.0);
     sets
 }
 
-/// When an instance is given up because its node is lost; absent if that is not lost, or the app waits for ever.
+/// Returns when an instance on a lost node is due for replacement, or `None` if the node is not lost or the app waits
+/// forever.
 fn given_up_at(state: &State, app: &App, instance: &Instance) -> Option<Moment> {
     if !state.is_unreachable(instance) {
         return None;
@@ -298,12 +300,12 @@ fn given_up_at(state: &State, app: &App, instance: &Instance) -> Option<Moment> 
     }
 }
 
-/// Whether an instance's node was lost for so long that another one is to take its place.
+/// Returns whether an instance's node has been lost long enough to replace the instance.
 pub fn is_given_up(state: &State, app: &App, instance: &Instance, now: Moment) -> bool {
     given_up_at(state, app, instance).is_some_and(|it| it <= now)
 }
 
-/// How many instances an app misses.
+/// Returns the number of missing instances.
 pub fn missing(state: &State, app: &App, now: Moment) -> u32 {
     let here = |it: &Instance| {
         it.is_wanted() && (!app.is_turning() || app.is_current(it)) && !is_given_up(state, app, it, now)
@@ -319,7 +321,7 @@ fn tally(state: &State, app: &App, proof: &Proof, sets: &Sets<'_>, decision: &mu
     let missing = wanted.saturating_sub(n_new);
     decision.missing = missing;
     if app.is_turning() {
-        // Their successors say anew where they are best.
+        // Their replacements are placed from scratch.
         decision.told = told(&sets.new).collect();
     }
     let replacing = app.is_turning() && (n_old > 0 || sets.n_old_stopping > 0);
@@ -330,7 +332,7 @@ fn tally(state: &State, app: &App, proof: &Proof, sets: &Sets<'_>, decision: &mu
         let existing_sets = sets.new.iter().chain(&sets.old);
         let serving: usize = existing_sets.map(|it| proof.n_counting(state, app, it.members, it.one)).sum();
         let spare = (serving as u32).saturating_sub(min_healthy) as usize;
-        // One that does not serve is no loss.
+        // Stopping an unhealthy instance costs no capacity.
         let (idle, serving) = by_dispensability(state, app, proof, &sets.old);
         decision.stop.extend(idle.chain(serving.take(spare)).map(|it| (it, StopReason::Replaced)));
     } else if sets.moving.is_empty() && sets.n_moving_stopping == 0 {
@@ -339,7 +341,7 @@ fn tally(state: &State, app: &App, proof: &Proof, sets: &Sets<'_>, decision: &mu
         make_way(state, app, proof, sets, decision);
     }
     if app.is_job() && sets.n_stopping > 0 {
-        // Never two at once.
+        // Runs of a job never overlap.
         decision.launch = 0;
     }
     decision.n_lost = n_lost;
@@ -354,13 +356,12 @@ fn tally(state: &State, app: &App, proof: &Proof, sets: &Sets<'_>, decision: &mu
     }
 }
 
-/// Those among these that were told to move.
+/// Returns the instances that are marked to move.
 fn told(sets: &[Alike<'_>]) -> impl Iterator<Item = InstanceId> {
     sets.iter().filter(|it| it.one.moves).flat_map(Alike::ids)
 }
 
-/// Has those go whose node is drained, or that were told to, one after the other if need be: each when its successor serves
-/// elsewhere.
+/// Migrates instances that are on a draining node or marked to move. Each stops once its replacement is healthy.
 fn make_way(state: &State, app: &App, proof: &Proof, sets: &Sets<'_>, decision: &mut Decision) {
     let Some(aim) = app.aim() else { return };
     let (wanted, there, n_moving) = (app.n_wanted(), n_of(&sets.new), n_of(&sets.moving));
@@ -382,7 +383,7 @@ fn make_way(state: &State, app: &App, proof: &Proof, sets: &Sets<'_>, decision: 
     }
 }
 
-/// Has a run begin for which it is time.
+/// Starts a job run if one is due.
 fn look_at_schedule(state: &State, app: &App, now: Moment, decision: &mut Decision) {
     let clock = state.clock(now);
     match app.next_run(clock) {
@@ -395,7 +396,7 @@ fn look_at_schedule(state: &State, app: &App, now: Moment, decision: &mut Decisi
     }
 }
 
-/// Launches wait while the app's delay runs.
+/// Delays launches while the app is in backoff.
 fn hold_back(app: &App, now: Moment, decision: &mut Decision) {
     let until = app.backoff.until;
     if decision.launch > 0 && now < until {
@@ -404,23 +405,22 @@ fn hold_back(app: &App, now: Moment, decision: &mut Decision) {
     }
 }
 
-/// Which instances count as serving, as of a moment.
+/// Determines which instances count as healthy at a given time.
 ///
-/// An old instance counts while it serves. A new one takes an old one's place, so more is asked of it: that it has
-/// lived for a while, healthy and ready all the time; what is wrong with a version mostly shows in its first seconds.
-/// One wait is enough for all: once an instance of what is aimed at has lived for so long, and none of them has failed
-/// meanwhile, the others count as soon as they are good (`docs/decisions/0034-new-instances-live-first.md`).
+/// An old instance counts while it is healthy. A new one must first stay healthy and ready for a minimum time, because
+/// a bad version usually fails in its first seconds. That wait happens once: after one instance of the target version
+/// has passed it, with no failures of that version in between, the others count as soon as they are healthy and ready.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Proof {
     now: Moment,
     live_ms: u64,
-    /// When the last instance of what is aimed at failed.
+    /// When an instance of the target version last failed.
     failed_at: Moment,
-    /// One has lived since.
+    /// Whether an instance has passed the minimum healthy time since then.
     proven: bool,
-    /// One has lived under the health checks that the others are yet to be told.
+    /// Whether an instance has passed it under the new health checks.
     passed: bool,
-    /// Some were told, and have not lived under them yet.
+    /// Whether some instances use the new health checks but have not passed it yet.
     pub(crate) on_trial: bool,
 }
 
@@ -428,7 +428,7 @@ impl Proof {
     pub(crate) fn of(state: &State, app: &App, now: Moment) -> Self {
         let policy = app.aim().map(|it| &it.spec.policy);
         let mut proof = Self {
-            // What was seen already was not seen in the future.
+            // Never earlier than events that are already in the state.
             now: now.max(state.moment()),
             live_ms: policy.map_or(0, |it| state.min_live_ms(it)),
             failed_at: app.backoff.failed_at,
@@ -454,7 +454,7 @@ impl Proof {
         proof
     }
 
-    /// Whether an instance counts.
+    /// Returns whether an instance counts as healthy.
     pub(crate) fn counts(&self, state: &State, app: &App, instance: &Instance) -> bool {
         if !app.is_turning() || !app.is_current(instance) {
             return app.is_served_by(instance) && !state.is_unreachable(instance);
@@ -463,7 +463,7 @@ impl Proof {
         is_good && !state.is_unreachable(instance)
     }
 
-    /// How many instances of a kind count.
+    /// Returns how many instances of a kind count as healthy.
     pub(crate) fn n_counting(&self, state: &State, app: &App, members: &Members, one: &Instance) -> usize {
         let has_to_live = app.is_turning() && app.is_current(one) && !self.proven;
         if !has_to_live {
@@ -473,24 +473,24 @@ impl Proof {
         ages.map_or(0, |it| it.n_since(self.lived_since()))
     }
 
-    /// Whether all of these have been good for as long as a new one has to.
+    /// Returns whether all these instances have passed the minimum healthy time.
     fn have_lived(&self, state: &State, app: &App, alike: &Alike<'_>) -> bool {
         let ages = self.ages(state, app, alike.members, alike.one);
         ages.is_some_and(|it| it.all_since(self.lived_since())) && !state.is_unreachable(alike.one)
     }
 
-    /// Since when all instances of a kind are good; absent: they are not.
+    /// Returns since when the instances of a kind have been healthy, or `None` if they are not.
     fn ages<'a>(&self, state: &State, app: &App, members: &'a Members, one: &Instance) -> Option<Ages<'a>> {
         good_since(state, app, one).map(|_| members.ages(&state.instances, app, one, self.lived_since()))
     }
 
-    /// Who has been good since then has lived for as long as a new one has to; absent: nobody can have.
+    /// Returns the cutoff: instances healthy since then have passed the minimum healthy time. `None` if none can have.
     fn lived_since(&self) -> Option<Moment> {
         self.now.0.checked_sub(self.live_ms).map(Moment)
     }
 
-    /// Whether an instance that is behind may be told now by which health checks it is judged: one is, then those that
-    /// are left when that one has lived under them. Who does not serve has nothing to lose.
+    /// Returns whether an instance may switch to the new health checks now. One goes first, and the rest follow once it
+    /// has passed. Unhealthy instances can always switch.
     pub(crate) fn may_follow(&self, app: &App, instance: &Instance) -> bool {
         self.passed || !self.on_trial || !app.is_served_by(instance)
     }
@@ -498,7 +498,7 @@ impl Proof {
     fn followers(&self, state: &State, app: &App, instances: &[Alike<'_>]) -> Vec<InstanceId> {
         let behind = |it: &&Alike<'_>| app.is_turning() && app.is_behind(it.one) && !state.is_unreachable(it.one);
         let behind: Vec<&Alike<'_>> = instances.iter().filter(behind).collect();
-        // The first of all may, where none is on trial; then it is.
+        // If no instance is on trial, the oldest goes first.
         let first = behind.iter().filter_map(|it| it.ids().next()).min().filter(|_| !self.on_trial);
         let on_trial = Self { on_trial: true, ..*self };
         let may = behind.iter().filter(|it| on_trial.may_follow(app, it.one)).flat_map(|it| it.ids());
@@ -506,7 +506,7 @@ impl Proof {
         followers.into_iter().collect()
     }
 
-    /// When the next of these will have lived, or will prove what is aimed at.
+    /// Returns when the next instance passes the minimum healthy time or verifies the target version.
     fn next(&self, state: &State, app: &App, instances: &[Alike<'_>]) -> Option<Moment> {
         let reachable = instances.iter().filter(|it| !state.is_unreachable(it.one));
         let moments = reachable.filter_map(|it| self.ages(state, app, it.members, it.one)).flat_map(|it| {
@@ -520,20 +520,20 @@ impl Proof {
         since.plus_ms(self.live_ms)
     }
 
-    /// When an instance that has been good since then proves what it runs.
+    /// Returns when an instance that has been healthy since `since` verifies its version.
     fn proves_at(&self, since: Moment) -> Moment {
         since.max(self.failed_at).plus_ms(self.live_ms)
     }
 }
 
-/// Since when a new instance is all that it shall be, also to be found.
+/// Returns since when a new instance has been healthy and ready, provided it is discoverable.
 fn good_since(state: &State, app: &App, instance: &Instance) -> Option<Moment> {
     app.good_since(instance).filter(|_| state.hidden_by(app, instance).is_none())
 }
 
-/// The instances in the order in which they can be spared: first those that do not count, among them those of lost
-/// nodes; then the others, first those whose group by the app's GROUP_BY constraints is the fullest, then by the app's
-/// choice. Both are as lazy as can be: mostly the first few are asked for.
+/// Returns instances in the order in which to stop them, as two lazy iterators. The first has those that do not count
+/// as healthy, including those on lost nodes. The second has the rest, ordered by fullest `GROUP_BY` group and then by
+/// the app's kill selection.
 fn by_dispensability<'a>(
     state: &'a State,
     app: &'a App,
@@ -541,7 +541,7 @@ fn by_dispensability<'a>(
     sets: &'a [Alike<'a>],
 ) -> (impl Iterator<Item = InstanceId> + 'a, Box<dyn Iterator<Item = InstanceId> + 'a>) {
     let policy = &app.aim().unwrap_or(&app.current).spec.policy;
-    // What makes one more dispensable than another; less is more.
+    // A lower rank stops first.
     let mut ranked: BTreeMap<[bool; 4], Vec<Box<dyn DoubleEndedIterator<Item = InstanceId> + 'a>>> = BTreeMap::new();
     for alike in sets {
         let one = alike.one;
@@ -585,7 +585,7 @@ fn by_volume_age(state: &State, instances: impl Iterator<Item = InstanceId>, you
     instances
 }
 
-/// Merges what is in order.
+/// Merges sorted iterators.
 fn merged<'a>(
     all: Vec<Box<dyn DoubleEndedIterator<Item = InstanceId> + 'a>>,
     backwards: bool,
@@ -606,10 +606,10 @@ fn merged<'a>(
     })
 }
 
-/// Instances of one group, each with its place in the order.
+/// The instances of one group, each with its position in the overall order.
 type Queue = VecDeque<(usize, InstanceId)>;
 
-/// Takes from the fullest group each time, so that what is left stays even; within a group the order stays.
+/// Takes from the fullest group each time, so that the remainder stays balanced. Keeps the order within a group.
 fn evenly(state: &State, ordered: impl Iterator<Item = InstanceId>, fields: &[&str]) -> Vec<InstanceId> {
     let group = |it: InstanceId| -> Vec<Option<String>> {
         let node = state.instance(it).and_then(|it| state.node(&it.node));
@@ -621,7 +621,7 @@ fn evenly(state: &State, ordered: impl Iterator<Item = InstanceId>, fields: &[&s
     }
     let mut even = Vec::new();
     loop {
-        // The fullest; among equals the one whose first would be next anyway.
+        // Ties go to the group whose first instance is earliest in the order.
         let fullest = queues.values_mut().filter(|it| !it.is_empty()).max_by_key(|it| (it.len(), Reverse(it[0].0)));
         let Some((_, next)) = fullest.and_then(VecDeque::pop_front) else { return even };
         even.push(next);

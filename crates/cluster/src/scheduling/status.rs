@@ -1,7 +1,6 @@
-//! How an app is, in one word: the only place that decides it. The API, the command line and the web UI say what stands
-//! here.
+//! Computes an app's one-word status, as shown by the API, the CLI and the web UI.
 //!
-//! [`RULES`] is the table: the first rule that holds counts, the gravest stands first.
+//! [`RULES`] is ordered from most to least severe, and the first match wins.
 
 use crate::scheduling::place::{Reason, Rules};
 use crate::scheduling::rollout;
@@ -12,33 +11,33 @@ use std::collections::BTreeMap;
 #[cfg(test)]
 mod tests;
 
-/// How an app is.
+/// An app's status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Word {
-    /// It misses instances that are on nodes that are lost.
+    /// Instances are missing because their nodes are lost.
     Lost,
-    /// What is started ends again.
+    /// Instances keep exiting.
     CrashLooping,
-    /// It cannot be started, or its next launch waits after a failure.
+    /// Instances cannot start, or the next launch is in backoff.
     Delayed,
-    /// No node takes what it misses.
+    /// No node fits the missing instances.
     Waiting,
-    /// A deployment changes it.
+    /// A deployment is changing the app.
     Deploying,
-    /// It shall have no instances.
+    /// The app is scaled to zero.
     Suspended,
-    /// It is a job whose last run failed, or an app whose first release command failed.
+    /// A job's last run failed, or an app's first release command failed.
     Failed,
-    /// It is a job, and nothing is to be done.
+    /// A job has no run in progress.
     Idle,
-    /// Fewer serve than shall.
+    /// Fewer instances are healthy than desired.
     Degraded,
-    /// All is well.
+    /// The app runs as desired.
     Running,
 }
 
 impl Word {
-    /// All of them, the gravest first.
+    /// All statuses, most severe first.
     pub const ALL: [Self; 10] = [
         Self::Lost,
         Self::CrashLooping,
@@ -52,12 +51,12 @@ impl Word {
         Self::Running,
     ];
 
-    /// Whether it waits for a node, or for better times, and not only for its turn: what people call the queue.
+    /// Returns whether the app is in the launch queue, waiting for a node or a retry.
     pub const fn waits(self) -> bool {
         matches!(self, Self::Lost | Self::CrashLooping | Self::Delayed | Self::Waiting)
     }
 
-    /// As it is written everywhere.
+    /// Returns the name used in the API and the CLI.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Lost => "lost",
@@ -74,46 +73,46 @@ impl Word {
     }
 }
 
-/// One line of the table.
+/// The condition for one status.
 pub struct Rule {
-    /// The word.
+    /// The resulting status.
     pub word: Word,
-    /// When it is the right one, for people: `docs/status.md` has the same sentence.
+    /// A description of the condition. `docs/status.md` has the same sentence.
     pub holds_while: &'static str,
     holds: fn(&Facts<'_>) -> bool,
 }
 
-/// Which word an app has: that of the first rule that holds. The last one always does.
+/// The status rules. The first match wins, and the last rule always matches.
 pub const RULES: [Rule; 10] = [
     Rule {
         word: Word::Lost,
-        holds_while: "fewer instances serve than shall, and some that shall run are on nodes that are lost",
+        holds_while: "fewer instances are healthy than desired, and some are on lost nodes",
         holds: |it| it.serving < it.wanted && it.n_lost > 0,
     },
     Rule {
         word: Word::CrashLooping,
-        holds_while: "an instance ran and failed, one that was launched after that ran and failed as well, and since then \
-                      all has not been well for long enough",
+        holds_while: "an instance ran and failed, a later one also ran and failed, and the app has not been healthy for \
+                 long enough since",
         holds: |it| it.failing.is_some_and(|it| it.again && it.ran),
     },
     Rule {
         word: Word::Delayed,
-        holds_while: "its instances cannot be started, or the next launch is put off after a failure",
+        holds_while: "its instances cannot start, or the next launch is delayed after a failure",
         holds: |it| it.delayed_until.is_some() || it.failing.is_some_and(|it| !it.ran),
     },
     Rule {
         word: Word::Waiting,
-        holds_while: "an instance is to be launched now, and no node takes it",
+        holds_while: "an instance is ready to launch, but no node fits it",
         holds: |it| it.declined().is_some(),
     },
     Rule {
         word: Word::Deploying,
-        holds_while: "a deployment changes it",
+        holds_while: "a deployment is changing it",
         holds: |it| it.app.deployment.is_some() || it.app.removing,
     },
     Rule {
         word: Word::Suspended,
-        holds_while: "it shall have no instances",
+        holds_while: "it is scaled to zero instances",
         holds: |it| it.app.aim().unwrap_or(&it.app.current).spec.instances == 0,
     },
     Rule {
@@ -124,32 +123,32 @@ pub const RULES: [Rule; 10] = [
             it.wanted == 0 && (it.app.aim().is_none() || it.app.runs.as_ref().is_some_and(|it| it.has_failed()))
         },
     },
-    Rule { word: Word::Idle, holds_while: "it is a job, and no run is under way", holds: |it| it.wanted == 0 },
+    Rule { word: Word::Idle, holds_while: "it is a job with no run in progress", holds: |it| it.wanted == 0 },
     Rule {
         word: Word::Degraded,
-        holds_while: "fewer instances serve than shall",
-        // A job's instance is on its way, and nobody misses it.
+        holds_while: "fewer instances are healthy than desired",
+        // A job is not degraded while its instance starts.
         holds: |it| it.serving < it.wanted && !it.app.is_job(),
     },
-    Rule { word: Word::Running, holds_while: "none of the others holds", holds: |_| true },
+    Rule { word: Word::Running, holds_while: "no other status applies", holds: |_| true },
 ];
 
-/// How an app is, why, and since when.
+/// An app's status with its reason and start time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
-    /// In one word.
+    /// The one-word status.
     pub word: Word,
-    /// Why, in a few words that stand behind that one: `memory`, `2 of 3`; mostly empty where all is well.
+    /// A short reason shown after the status, such as `memory` or `2 of 3`. Usually empty for a healthy app.
     pub reason: String,
-    /// Since when. It does not begin anew with each of several failures in a row.
+    /// When the status began. Consecutive failures do not reset it.
     pub since: Timestamp,
-    /// When the next launch is tried, where that is put off.
+    /// The time of the next launch attempt, during backoff.
     pub next_retry: Option<Timestamp>,
-    /// How many instances failed and had to be replaced since the definition was changed last, or the app restarted.
+    /// Failed instances replaced since the last definition change or restart.
     pub restarts: u32,
 }
 
-/// How an app is, as of `now`.
+/// Returns an app's status as of `now`.
 pub fn of(state: &State, app: &App, now: Moment) -> Status {
     let facts = Facts::of(state, app, now);
     let word = RULES.iter().find(|it| (it.holds)(&facts)).map_or(Word::Running, |it| it.word);
@@ -158,14 +157,15 @@ pub fn of(state: &State, app: &App, now: Moment) -> Status {
     Status { word, reason: facts.reason(word), since, next_retry, restarts: app.standing.restarts }
 }
 
-/// A moment to come as clocks will show it, in whole seconds: clocks differ by less, and who asks twice gets one answer.
+/// Converts a future cluster time to wall-clock time. Rounds up to whole seconds, so that small clock differences do
+/// not change the result.
 pub fn on_calendar(state: &State, moment: Moment) -> Timestamp {
     let at = state.clock(moment);
     Timestamp(at.0.div_ceil(1000).saturating_mul(1000))
 }
 
-/// When something was, for people: as it was noted. Where a clock was ahead then and that is a time to come, it is
-/// reckoned back from now.
+/// Returns the recorded wall-clock time of a past event. If a fast clock put it in the future, derives it from cluster
+/// time instead.
 fn as_noted(state: &State, at: Timestamp, moment: Moment) -> Timestamp {
     if at <= state.time() {
         return at;
@@ -173,7 +173,7 @@ fn as_noted(state: &State, at: Timestamp, moment: Moment) -> Timestamp {
     Timestamp(state.time().0.saturating_sub(state.moment().since_ms(moment)))
 }
 
-/// What the rules ask.
+/// The inputs of the rules.
 struct Facts<'a> {
     state: &'a State,
     app: &'a App,
@@ -181,9 +181,9 @@ struct Facts<'a> {
     wanted: u32,
     serving: u32,
     n_lost: u32,
-    /// Failures in a row that are not over.
+    /// The current streak of failures.
     failing: Option<Streak>,
-    /// The next launch is put off till then.
+    /// When the launch backoff ends.
     delayed_until: Option<Moment>,
 }
 
@@ -203,7 +203,7 @@ impl<'a> Facts<'a> {
         }
     }
 
-    /// Why nodes decline what is to be launched now; none if there is nothing to launch, or a node takes it.
+    /// Counts the nodes' reasons for rejecting a due launch. Returns `None` if no launch is due or a node fits.
     fn declined(&self) -> Option<BTreeMap<Reason, u32>> {
         let Self { state, app, now, .. } = *self;
         if rollout::missing(state, app, now) == 0 || rollout::decide(state, app, now).launch == 0 {
@@ -252,16 +252,16 @@ impl<'a> Facts<'a> {
             }
             Word::Waiting => self.declined().map(|it| scarcest(&it).to_owned()).unwrap_or_default(),
             Word::Deploying if app.is_paused() => "paused".to_owned(),
-            Word::Deploying if app.removing => "is removed".to_owned(),
-            Word::Deploying if *wanted == 0 && app.held.is_none() => "stops".to_owned(),
-            Word::Deploying if app.held.is_some() => "others come first".to_owned(),
+            Word::Deploying if app.removing => "removing".to_owned(),
+            Word::Deploying if *wanted == 0 && app.held.is_none() => "stopping".to_owned(),
+            Word::Deploying if app.held.is_some() => "waiting for its turn".to_owned(),
             Word::Deploying => format!("{} of {wanted}", self.state.tally(app).new.serving.min(*wanted)),
             Word::Degraded => format!("{serving} of {wanted}"),
             Word::Suspended | Word::Idle | Word::Running => String::new(),
         }
     }
 
-    /// The lost nodes on which instances are that shall run, the first one lost before the others.
+    /// Returns the lost nodes that have desired instances, earliest loss first.
     fn lost_nodes(&self) -> Vec<(Timestamp, String)> {
         let there = |it: &Instance| it.is_wanted() && self.state.is_unreachable(it);
         let kinds = self.state.kinds(&self.app.id).filter(|it| there(it.2));
@@ -275,20 +275,20 @@ impl<'a> Facts<'a> {
     }
 }
 
-/// The reason that most nodes give; of equal ones that of those that came furthest.
+/// Returns the most common rejection reason. Ties go to the later placement filter.
 pub fn scarcest(declined: &BTreeMap<Reason, u32>) -> &'static str {
     declined.iter().max_by_key(|it| *it.1).map_or("no node", |it| it.0.word())
 }
 
-/// How an instance failed, in a few words.
+/// Returns a short description of a failure.
 fn cause(it: &Failure) -> String {
     match (it.kind, it.exit_code) {
         (EndKind::NotStarted, _) => Cause::of(&it.message).name().to_owned(),
         (EndKind::OutOfMemory, _) => "out of memory".to_owned(),
         (EndKind::Unhealthy, _) => "health check".to_owned(),
         (EndKind::Vanished, None) => "container gone".to_owned(),
-        (EndKind::Vanished, Some(_)) => "machine stopped".to_owned(),
+        (EndKind::Vanished, Some(_)) => "node stopped".to_owned(),
         (EndKind::Finished | EndKind::Failed | EndKind::Killed, Some(code)) => format!("exit code {code}"),
-        (EndKind::Finished | EndKind::Failed | EndKind::Killed, None) => "ended".to_owned(),
+        (EndKind::Finished | EndKind::Failed | EndKind::Killed, None) => "exited".to_owned(),
     }
 }

@@ -1,4 +1,4 @@
-//! What follows from the replicated parts of the state, kept at hand so that nobody has to look through all of it.
+//! Secondary indexes over the replicated state, which avoid full scans.
 
 use super::State;
 use crate::state::roster::{Kind, Members, Rosters};
@@ -7,33 +7,33 @@ use imbl::{OrdMap, OrdSet};
 use model::{AppId, DeploymentId, Instance, Lock, LockId, Moment, Node, NodeId, PathId, Sum, Version};
 use std::sync::Arc;
 
-/// Few among many, each kind in the order in which it is asked for.
+/// The indexes, each ordered as its queries need.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Lookups {
-    /// The nodes that are lost.
+    /// Lost nodes.
     pub(crate) lost: OrdSet<NodeId>,
-    /// The nodes whose agents cannot tell Consul what is to be found.
+    /// Nodes whose agents cannot update Consul.
     pub(crate) mute: OrdSet<NodeId>,
-    /// The nodes that are to be emptied.
+    /// Draining nodes.
     pub(crate) draining: OrdSet<NodeId>,
-    /// The nodes that rest, or are tried after a rest.
+    /// Nodes in a cooldown, or on trial after one.
     pub(crate) resting: OrdSet<NodeId>,
-    /// The deployments that have ended and are remembered.
+    /// Finished deployments that are still retained.
     pub(crate) ended: OrdSet<DeploymentId>,
-    /// The apps that are remembered only, by the version of the tree that they are not in any more.
+    /// Deleted apps, by the tree version that removed them.
     graves: OrdSet<(Version, AppId)>,
-    /// The groups that were removed, in the same way. One may have been made again since.
+    /// Removed groups, by tree version. A group may have been recreated since.
     gone: OrdSet<(Version, PathId)>,
-    /// Locks and pins by what they are on.
+    /// Locks and pins, by path.
     locked: OrdSet<(PathId, LockId)>,
-    /// The apps' instances by kind.
+    /// Each app's instances, by kind.
     pub(crate) rosters: Rosters,
-    /// The entries that carried out what is done once, by its name.
+    /// Log indexes of idempotent requests, by key.
     pub(crate) answered: OrdMap<Sum, u64>,
 }
 
 impl Lookups {
-    /// What follows from a state.
+    /// Builds the indexes from scratch.
     pub(crate) fn of(state: &State) -> Self {
         let ended = state.deployments.iter().filter(|(_, it)| !it.is_active()).map(|(id, _)| *id);
         let graves = state.graves.iter().flat_map(|(app, it)| it.keys().map(|removed| (*removed, app.clone())));
@@ -52,7 +52,7 @@ impl Lookups {
         }
     }
 
-    /// A node is there, or has changed.
+    /// Indexes a new or changed node.
     pub(crate) fn put_node(&mut self, node: &Node) {
         let sets = [
             (&mut self.lost, node.is_lost()),
@@ -69,33 +69,30 @@ impl Lookups {
         }
     }
 
-    /// Something is locked or pinned.
     pub(crate) fn put_lock(&mut self, lock: &Lock) {
         self.locked.insert((lock.path.clone(), lock.id));
     }
 
-    /// Something is not locked or pinned any more.
     pub(crate) fn remove_lock(&mut self, lock: &Lock) {
         self.locked.remove(&(lock.path.clone(), lock.id));
     }
 
-    /// The locks and pins on this very path.
+    /// Returns the locks and pins on exactly this path.
     pub(crate) fn locks_at(&self, path: &PathId) -> impl Iterator<Item = LockId> + use<'_> {
         let path = path.clone();
         let from = self.locked.range((path.clone(), LockId::FIRST)..);
         from.take_while(move |(it, _)| *it == path).map(|(_, id)| *id)
     }
 
-    /// The locks and pins inside a group, at any depth.
+    /// Returns the locks and pins inside a group, at any depth.
     pub(crate) fn locks_in(&self, group: &PathId) -> impl Iterator<Item = LockId> + use<'_> {
         let group = group.clone();
         let from = self.locked.range((PathId::from(&group.first_inside()), LockId::FIRST)..);
-        // The root is the first inside itself.
+        // The root's range starts with the root itself.
         let inside = from.skip_while(|(it, _)| it.is_root()).take_while(move |(it, _)| group.contains(it.as_str()));
         inside.map(|(_, id)| *id)
     }
 
-    /// A node is forgotten.
     pub(crate) fn remove_node(&mut self, node: &NodeId) {
         self.lost.remove(node);
         self.mute.remove(node);
@@ -103,17 +100,17 @@ impl Lookups {
         self.resting.remove(node);
     }
 
-    /// An app is remembered only, from this version of the tree on.
+    /// Records that an app was deleted in this tree version.
     pub(crate) fn buried(&mut self, removed: Version, app: AppId) {
         self.graves.insert((removed, app));
     }
 
-    /// A group is gone from this version of the tree on.
+    /// Records that a group was removed in this tree version.
     pub(crate) fn gone(&mut self, removed: Version, group: PathId) {
         self.gone.insert((removed, group));
     }
 
-    /// Nobody remembers what was inside of a group, or the group.
+    /// Drops the removal records of a group and everything in it.
     pub(crate) fn forget(&mut self, group: &PathId) {
         let graves: Vec<_> = self.graves.iter().filter(|it| group.covers(it.1.as_str())).cloned().collect();
         let gone: Vec<_> = self.gone.iter().filter(|it| group.covers(it.1.as_str())).cloned().collect();
@@ -125,19 +122,19 @@ impl Lookups {
         }
     }
 
-    /// The apps that no version of the tree from this one on has; they are not told again.
+    /// Removes and returns the apps deleted up to version `oldest`.
     pub(crate) fn take_graves(&mut self, oldest: Version) -> Vec<AppId> {
         take(&mut self.graves, oldest)
     }
 
-    /// The groups that were removed up to this version; they are not told again.
+    /// Removes and returns the groups removed up to version `oldest`.
     pub(crate) fn take_gone(&mut self, oldest: Version) -> Vec<PathId> {
         take(&mut self.gone, oldest)
     }
 }
 
 impl State {
-    /// The kinds of an app's instances, in a fixed order, each with one for all of them.
+    /// Returns the kinds of an app's instances in a fixed order, each with a representative instance.
     pub(crate) fn kinds<'a>(
         &'a self,
         app: &AppId,
@@ -146,11 +143,11 @@ impl State {
         kinds.filter_map(|(kind, members)| Some((kind, members, self.instances.get(members.ids().get_min()?)?)))
     }
 
-    /// Takes note of an instance that came, changed or is to go. It must be among its app's.
+    /// Indexes an added, changed or removed instance. Its app must still list it.
     pub(crate) fn enrol(&mut self, before: Option<&Instance>, after: Option<&Instance>) {
         let Some(one) = after.or(before) else { return };
         let Some(app) = self.apps.get(&one.app).filter(|it| it.instances.contains(&one.id)) else { return };
-        // A node's record says nothing that matters where none is lost, mute or drained and no attribute is counted.
+        // Skip the node lookup if no node is lost, draining or cut off from Consul and no attribute is counted.
         let odd = [&self.lookups.lost, &self.lookups.mute, &self.lookups.draining];
         let is_any_odd = odd.into_iter().any(|it| !it.is_empty());
         let needs_nodes = is_any_odd || app.counted_fields().next().is_some();
@@ -163,7 +160,7 @@ impl State {
         }
     }
 
-    /// Takes note of a node that is lost, mute or drained, or none of it any more, or says something else of itself than before.
+    /// Reindexes a node's instances if its attributes or its lost, draining or Consul state changed.
     pub(crate) fn enrol_all_on(&mut self, before: Option<&Node>, after: &Node) {
         let is_same = |it: &Node| {
             (it.lost_at(), it.mute.is_some(), it.drains()) == (after.lost_at(), after.mute.is_some(), after.drains())

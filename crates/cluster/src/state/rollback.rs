@@ -4,7 +4,7 @@ use crate::state::State;
 use model::{App, AppId, AppVersion, Deployment, Failing, Outcome, PathId, Version};
 use std::sync::Arc;
 
-/// What rolling back a group does.
+/// The effect of rolling back a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupRollback {
     /// The apps that get an earlier definition, each with the version that has it.
@@ -14,7 +14,7 @@ pub struct GroupRollback {
 }
 
 impl State {
-    /// Returns the newest earlier version that has another definition and did not fail.
+    /// Returns the newest earlier version that has a different definition and did not fail.
     ///
     /// The search starts at the app's pin if it has one, so that a second rollback goes further back.
     pub fn good_version_before<'a>(&self, app: &'a App) -> Option<&'a Arc<AppVersion>> {
@@ -46,8 +46,8 @@ impl State {
         rollback
     }
 
-    /// Whether an app whose deployment failed runs its desired version well all the same, as when another app caused the
-    /// failure.
+    /// Returns whether an app runs its desired version healthily although its deployment failed, as when another app
+    /// caused the failure.
     pub fn has_recovered(&self, app: &App) -> bool {
         let is_failed = app.arrivals.get(&app.current.version).is_some_and(|it| it.failed == Some(Failing::Failed));
         if !is_failed || app.deployment.is_some() || app.is_blocked() {
@@ -63,7 +63,7 @@ impl State {
 
     /// Returns the version of the most recent change to any of `apps`, or of the failed changes directly before it.
     fn start_of_last_change(&self, apps: &[&Arc<App>]) -> Option<Version> {
-        // After a rollback, the apps that it could not take back must not stop the next one.
+        // Apps that an earlier rollback could not revert must not block the next one.
         let was_rolled_back = apps.iter().any(|it| self.pin(&it.id).is_some());
         let candidates = apps.iter().filter(|it| !was_rolled_back || self.good_version_before(it).is_some());
         let mut limit = candidates.map(|it| self.defined_at(it)).max()?;

@@ -1,8 +1,7 @@
-//! An app's instances by what is true of them, so that a decision looks at kinds of instances, not at each of them.
+//! Indexes an app's instances by kind, so that decisions need not visit every instance.
 //!
-//! All of one [`Kind`] are alike to every question that a decision asks, but for where they are and since when they are
-//! good: one of them answers for all. What is kept here follows from the instances and their nodes, as sets: it is
-//! never part of a snapshot, and the same after any history.
+//! Instances of one [`Kind`] differ only in their node and in how long they have been healthy, so one can represent
+//! all. The index is derived from instances and nodes: it is never part of a snapshot and does not depend on history.
 
 use crate::work;
 use imbl::{OrdMap, OrdSet};
@@ -13,32 +12,32 @@ use std::sync::Arc;
 #[cfg(test)]
 mod tests;
 
-/// What decisions ask of an instance, and of the node that it is on.
+/// The properties of an instance and its node that decisions depend on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Kind {
     pub(crate) run: Version,
     pub(crate) follows: Version,
     pub(crate) judged_by: Version,
-    /// When its node was lost; absent: it is not.
+    /// When its node was lost, if it is.
     lost: Option<Moment>,
-    /// Consul cannot be told of what is new on its node.
+    /// Its node cannot register new instances in Consul.
     mute: bool,
-    /// Others are to take their places on other nodes.
+    /// It must move to another node.
     moves: bool,
-    /// Somebody has told them so.
+    /// It was explicitly marked to move.
     told: bool,
     stage: Stage,
-    /// It shall run.
+    /// Its goal is to run.
     stays: bool,
     /// It was replaced while its node was lost.
     replaced: bool,
     health: Health,
     forgiven: bool,
-    /// Whether it is running, healthy and ready: each since some moment.
+    /// Whether it has timestamps for running, healthy and ready.
     marks: [bool; 3],
 }
 
-/// How far an instance has come.
+/// An instance's lifecycle stage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
     Staging,
@@ -75,23 +74,23 @@ impl Kind {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Members {
     ids: OrdSet<InstanceId>,
-    /// How many of them are on each node.
+    /// Instance counts per node.
     places: OrdMap<NodeId, u32>,
-    /// The same by the values of the attributes that the app's constraints count by, field by field.
+    /// Instance counts per attribute value, for each field that the app's constraints count by.
     values: Vec<(String, OrdMap<String, u32>)>,
-    /// Those of whose time is still something to wait for, by that: while they are staging, when there was last news of
-    /// them; later, since when they are good, of those that had not been so for long enough when last looked at.
+    /// Instances with a pending timer. Staging ones are keyed by their last update. Running ones are keyed by when they
+    /// became healthy, until they are pruned.
     waiting: OrdSet<(Moment, InstanceId)>,
-    /// Who is good since this moment, or longer, is not in `waiting`; absent: nobody was left out.
+    /// Instances healthy since this time or earlier have been pruned from `waiting`.
     forgotten: Option<Moment>,
-    /// Whether health checks and a readiness check were asked for, by which it was told since when they are good.
+    /// Whether health checks and a readiness check applied when `waiting` was built.
     asked: (bool, bool),
 }
 
-/// Since when the instances of a kind are good; all of them are.
+/// The times since which the instances of a healthy kind have been healthy.
 pub(crate) struct Ages<'a> {
     n: usize,
-    /// Without those that had been so for long enough long ago.
+    /// Excludes instances that passed the minimum healthy time long ago.
     young: Cow<'a, OrdSet<(Moment, InstanceId)>>,
 }
 
@@ -100,28 +99,28 @@ pub(crate) struct Ages<'a> {
 pub(crate) struct Roster(Arc<Vec<(Kind, Members)>>);
 
 impl Members {
-    /// All of them, oldest first.
+    /// Returns the IDs, oldest first.
     pub(crate) const fn ids(&self) -> &OrdSet<InstanceId> {
         &self.ids
     }
 
-    /// How many of them are on each node.
+    /// Returns the instance counts per node.
     pub(crate) const fn places(&self) -> &OrdMap<NodeId, u32> {
         &self.places
     }
 
-    /// How many of them are on nodes with each value of an attribute; none if no constraint counts by it.
+    /// Returns the instance counts per value of `field`, if a constraint counts by it.
     pub(crate) fn values(&self, field: &str) -> Option<&OrdMap<String, u32>> {
         self.values.iter().find(|it| it.0 == field).map(|it| &it.1)
     }
 
-    /// Those that are staging, by when there was last news of them.
+    /// Returns the staging instances, ordered by last update.
     pub(crate) const fn by_news(&self) -> &OrdSet<(Moment, InstanceId)> {
         &self.waiting
     }
 
-    /// Since when they are good, all of which are, for somebody who asks which of them have been since `limit`, or
-    /// longer; where that is absent, none has.
+    /// Returns since when these healthy instances have been healthy, accurate enough to compare against `limit`. No
+    /// instance meets a `limit` of `None`.
     pub(crate) fn ages<'a>(&'a self, all: &Instances, app: &App, one: &Instance, limit: Option<Moment>) -> Ages<'a> {
         let asked = app.asks(one);
         let young = if asked == self.asked && limit >= self.forgotten {
@@ -152,7 +151,7 @@ impl Members {
         }
     }
 
-    /// Takes note of what is asked for: if it is something else than till now, they are told apart anew.
+    /// Rebuilds `waiting` if the required checks have changed.
     fn ask(&mut self, asked: (bool, bool), all: &Instances) {
         if asked != self.asked {
             work::did(self.ids.len());
@@ -163,7 +162,7 @@ impl Members {
         }
     }
 
-    /// Takes note of what another definition of the app counts its instances by.
+    /// Recounts by the fields that the app's constraints now use.
     fn count_by(&mut self, app: &App, nodes: &Nodes) {
         let counts = |field: &str| {
             let mut counts = OrdMap::new();
@@ -191,7 +190,7 @@ impl Members {
         }
     }
 
-    /// Leaves out those that are good since this moment, or longer.
+    /// Prunes instances that have been healthy since `limit` or earlier.
     fn forget(&mut self, limit: Moment) {
         while self.waiting.get_min().is_some_and(|(since, _)| *since <= limit) {
             self.waiting.remove_min();
@@ -201,13 +200,13 @@ impl Members {
 }
 
 impl Ages<'_> {
-    /// How many have been good since `limit`, or longer.
+    /// Returns how many instances have been healthy since `limit` or earlier.
     pub(crate) fn n_since(&self, limit: Option<Moment>) -> usize {
-        // Mostly all of them, or none.
+        // Usually all or none.
         if self.first() > limit { 0 } else { self.n - self.after(limit).count() }
     }
 
-    /// Those that have been good for less long, the longest first.
+    /// Returns the instances that became healthy after `limit`, earliest first.
     pub(crate) fn after(&self, limit: Option<Moment>) -> impl Iterator<Item = &(Moment, InstanceId)> {
         let first = limit.map_or(Moment(0), |it| it.plus_ms(1));
         let none = limit == Some(Moment(u64::MAX));
@@ -215,12 +214,12 @@ impl Ages<'_> {
         after.inspect(|_| work::did(1))
     }
 
-    /// Whether all have been good since `limit`, or longer.
+    /// Returns whether all instances have been healthy since `limit` or earlier.
     pub(crate) fn all_since(&self, limit: Option<Moment>) -> bool {
         self.after(limit).next().is_none()
     }
 
-    /// Since when the first of them is good, at the latest.
+    /// Returns when the first instance became healthy, or time zero if it was pruned.
     pub(crate) fn first(&self) -> Option<Moment> {
         let is_young = self.n == self.young.len();
         if is_young { self.young.get_min().map(|(since, _)| *since) } else { Some(Moment(0)) }
@@ -228,7 +227,7 @@ impl Ages<'_> {
 }
 
 impl Roster {
-    /// Every kind that there is, with its instances.
+    /// Returns each kind with its instances.
     pub(crate) fn kinds(&self) -> impl Iterator<Item = (&Kind, &Members)> {
         self.0.iter().map(|(kind, members)| (kind, members))
     }
@@ -254,7 +253,7 @@ impl Roster {
         }
     }
 
-    /// Nobody waits for those any more that are good since this moment, or longer.
+    /// Prunes instances that have been healthy since `limit` or earlier.
     fn forget(&mut self, limit: Moment) {
         let is_over = |it: &(Kind, Members)| {
             it.0.stage == Stage::Running && it.1.waiting.get_min().is_some_and(|(since, _)| *since <= limit)
@@ -265,7 +264,7 @@ impl Roster {
         }
     }
 
-    /// Takes note of what another definition of the app asks its instances for, and counts them by.
+    /// Updates the required checks and counted fields after a definition change.
     fn ask(&mut self, app: &App, all: &Instances, nodes: &Nodes) {
         let asked = |it: &Members| Some(app.asks(all.get(it.ids.get_min()?)?)).filter(|asked| *asked != it.asked);
         let recounted = |it: &Members| !it.values.iter().map(|it| it.0.as_str()).eq(app.counted_fields());
@@ -280,12 +279,12 @@ impl Roster {
     }
 }
 
-/// The rosters of all apps that have instances.
+/// The indexes of all apps that have instances.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Rosters(OrdMap<AppId, Roster>);
 
 impl Rosters {
-    /// Those of these apps, instances and nodes.
+    /// Builds the indexes from scratch.
     pub(crate) fn of(apps: &OrdMap<AppId, Arc<App>>, all: &Instances, nodes: &Nodes) -> Self {
         let mut rosters = Self::default();
         for app in apps.values() {
@@ -296,12 +295,12 @@ impl Rosters {
         rosters
     }
 
-    /// The kinds of an app's instances, in a fixed order.
+    /// Returns the kinds of an app's instances, in a fixed order.
     pub(crate) fn kinds<'a>(&'a self, app: &AppId) -> impl Iterator<Item = (&'a Kind, &'a Members)> + use<'a> {
         self.0.get(app).into_iter().flat_map(Roster::kinds)
     }
 
-    /// Takes note of an app's instance that comes, changes or goes, each with its node as it was then.
+    /// Records an added, changed or removed instance. `before` and `after` each carry the node as it was at that time.
     pub(crate) fn change(&mut self, app: &App, before: Option<On<'_>>, after: Option<On<'_>>, all: &Instances) {
         if !self.0.contains_key(&app.id) {
             self.0.insert(app.id.clone(), Roster::default());
@@ -318,36 +317,35 @@ impl Rosters {
         }
     }
 
-    /// Takes note of another definition of an app.
+    /// Records a change of an app's definition.
     pub(crate) fn define(&mut self, app: &App, all: &Instances, nodes: &Nodes) {
         if let Some(roster) = self.0.get_mut(&app.id) {
             roster.ask(app, all, nodes);
         }
     }
 
-    /// Nobody waits for those of an app any more that are good since this moment, or longer.
+    /// Prunes an app's instances that have been healthy since `limit` or earlier.
     pub(crate) fn forget(&mut self, app: &AppId, limit: Moment) {
         if let Some(roster) = self.0.get_mut(app) {
             roster.forget(limit);
         }
     }
 
-    /// An app is gone, with whatever it leaves on lost nodes.
+    /// Removes an app, including any instances that it leaves on lost nodes.
     pub(crate) fn dismiss(&mut self, app: &AppId) {
         self.0.remove(app);
     }
 }
 
-/// An instance, and the node that it is on.
+/// An instance and its node.
 pub(crate) type On<'a> = (&'a Instance, Option<&'a Node>);
 
-/// Every instance.
+/// All instances, by ID.
 pub(crate) type Instances = OrdMap<InstanceId, Arc<Instance>>;
 
-/// Every node.
+/// All nodes, by ID.
 pub(crate) type Nodes = OrdMap<NodeId, Arc<Node>>;
 
-/// Counts so many more.
 fn add<K, Q>(counts: &mut OrdMap<K, u32>, key: &Q, n: u32)
 where
     K: Ord + Clone + Borrow<Q>,
@@ -361,7 +359,6 @@ where
     }
 }
 
-/// Counts one less.
 fn subtract_one<K: Ord + Clone + Borrow<Q>, Q: Ord + ?Sized>(counts: &mut OrdMap<K, u32>, key: &Q) {
     match counts.get_mut(key) {
         Some(count) if *count > 1 => *count -= 1,
@@ -371,7 +368,7 @@ fn subtract_one<K: Ord + Clone + Borrow<Q>, Q: Ord + ?Sized>(counts: &mut OrdMap
     }
 }
 
-/// By when an instance is among those that are waited for; absent: nobody waits for it.
+/// Returns an instance's key in `waiting`, or `None` if no timer applies.
 fn waits_since(instance: &Instance, asked: (bool, bool)) -> Option<Moment> {
     let since = match instance.condition {
         Condition::Staging => Some(instance.news_at),

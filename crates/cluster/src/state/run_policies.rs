@@ -1,28 +1,28 @@
-//! Which run policies there are, for whom, and how much of their quotas is taken.
+//! Queries for run policies and quota usage.
 
 use crate::state::State;
 use model::{AppId, PathId, RunPolicy, Share};
 use std::sync::Arc;
 
 impl State {
-    /// Every run policy, by group.
+    /// Returns all run policies, by group.
     pub fn run_policies(&self) -> impl Iterator<Item = (&PathId, &Arc<RunPolicy>)> {
         self.run_policies.iter()
     }
 
-    /// The run policy of a group, without those around it.
+    /// Returns a group's own run policy, ignoring its ancestors.
     pub fn run_policy(&self, path: &PathId) -> Option<&Arc<RunPolicy>> {
         self.run_policies.get(path)
     }
 
-    /// The run policies that hold for an app: all of them together.
+    /// Returns all run policies that apply to an app.
     pub(crate) fn run_policies_over(&self, app: &AppId) -> impl Iterator<Item = (&PathId, &Arc<RunPolicy>)> {
         let path = PathId::from(app);
         let around: Vec<PathId> = std::iter::once(path.clone()).chain(path.ancestors()).collect();
         around.into_iter().filter_map(|it| self.run_policies.get_key_value(&it))
     }
 
-    /// What each app in a group takes, as it is defined. It costs a look at each.
+    /// Returns the quota usage of each app in a group, by definition. Visits every app in it.
     pub fn shares_in(&self, path: &PathId) -> impl Iterator<Item = (&AppId, Share)> {
         let own = self.apps.get(&path.as_app()).filter(|_| !path.is_root()).into_iter();
         let there = own.chain(self.apps_in(path)).filter(|it| !it.removing);

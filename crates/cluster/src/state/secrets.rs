@@ -1,4 +1,4 @@
-//! Who has which secret, and which of its values.
+//! Determines which apps use which secrets, and which of their values.
 
 use crate::state::State;
 use model::LOGIN_NAME;
@@ -6,33 +6,33 @@ use model::protocol::Assignment;
 use model::{App, AppSpec, AppVersion, PathId, Sealed, Secret, Version};
 use std::sync::Arc;
 
-/// The last part of the path of a secret that registries are shown, for all apps that may have it and name no other one: a
-/// `config.json` of Docker's, as `docker login` writes it.
+/// The last path segment of the default registry credentials secret, used by apps that may read it and name no other.
+/// Its value is a Docker `config.json`, as written by `docker login`.
 pub const REGISTRY_LOGIN: &str = "docker-config";
 
 /// What an instance is to be given of a secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Due<'a> {
-    /// By which name its app knows it.
+    /// The secret's name in the app definition.
     pub name: &'a str,
-    /// Which secret.
+    /// The secret's path.
     pub path: &'a PathId,
-    /// Its value; absent: there is none any more.
+    /// The encrypted value, or `None` if it no longer exists.
     pub sealed: Option<&'a Sealed>,
 }
 
 impl State {
-    /// Every secret, by path.
+    /// Returns all secrets, ordered by path.
     pub fn secrets(&self) -> impl Iterator<Item = &Arc<Secret>> {
         self.secrets.values()
     }
 
-    /// One secret.
+    /// Returns the secret at `path`.
     pub fn secret(&self, path: &PathId) -> Option<&Arc<Secret>> {
         self.secrets.get(path)
     }
 
-    /// The apps that have a secret, by id: it is wanted of them, or they still run with it, or would go back to that.
+    /// Returns the apps that use a secret in their desired, running or rollback version, ordered by ID.
     pub fn users_of(&self, secret: &PathId) -> Vec<&Arc<App>> {
         let group = secret.parent();
         let owner = group.as_app();
@@ -43,20 +43,20 @@ impl State {
         candidates.filter(|it| self.lives_of(it).any(|it| it.has(secret))).collect()
     }
 
-    /// Returns the users of a secret that setting it with `restart` concerns. Previews that only inherit it from their base
-    /// are left out: their copy of the data may need the old value, and they must not hold up a rotation.
+    /// Returns the apps to restart when a secret is set with `restart`. Excludes previews that only inherit it from
+    /// their base: their copy of the data may need the old value, and they must not hold up a rotation.
     pub(crate) fn restarted_for(&self, secret: &PathId) -> Vec<&Arc<App>> {
         let inherits = |it: &App| !Secret::is_for(secret, &it.id) && self.base_ids(&it.id).next().is_some();
         self.users_of(secret).into_iter().filter(|it| !inherits(it)).collect()
     }
 
-    /// The value of a secret that an app's instances are brought to, where that is not the newest.
+    /// Returns the version of a secret that an app's instances use, if it is not the newest.
     pub fn outdated(&self, app: &App, secret: &PathId) -> Option<Version> {
         let known = self.secret(secret).filter(|_| app.current.has(secret))?;
         known.at(app.current.run).map(|it| it.0).filter(|it| *it != known.newest())
     }
 
-    /// What an instance is to be given with its assignment: nothing once it has run, or if it is to end.
+    /// Returns the secrets to send with an assignment. Empty if the instance has started or must stop.
     pub fn due<'a>(&'a self, order: &'a Assignment) -> impl Iterator<Item = Due<'a>> {
         let run = self.instance(order.instance).map(|it| it.run).filter(|_| !order.stop && !order.started);
         run.zip(order.spec.as_deref()).into_iter().flat_map(move |(run, spec)| {
@@ -71,8 +71,8 @@ impl State {
         })
     }
 
-    /// What an app's registries are shown: the newest value, also for instances of old versions, since registries know no
-    /// other one. It is the secret that the app names for it, or the nearest [`REGISTRY_LOGIN`].
+    /// Returns an app's registry credentials: the secret that it names, or the nearest [`REGISTRY_LOGIN`]. Always uses
+    /// the newest value, even for old versions, because registries accept no other.
     pub fn registry_login(&self, spec: &AppSpec) -> Option<Due<'_>> {
         let named = spec.run.pull_secret.as_ref().and_then(|it| spec.run.secrets.get(it));
         let own = PathId::from(&spec.id);
@@ -88,7 +88,7 @@ impl State {
         Some(Due { name: LOGIN_NAME, path, sealed: secret.values.get_max().map(|it| &it.1.sealed) })
     }
 
-    /// The versions of an app that matter: what is wanted, what still runs, and what its deployment would go back to.
+    /// Returns an app's desired, running and rollback versions.
     pub(crate) fn lives_of<'a>(&'a self, app: &'a App) -> impl Iterator<Item = &'a Arc<AppVersion>> {
         let runs = self.kinds(&app.id).map(|(kind, ..)| kind.run);
         let before = self.change_of(app).and_then(|it| it.from);

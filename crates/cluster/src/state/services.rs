@@ -1,22 +1,22 @@
-//! Which apps are found under which name: two that have one are told so when they come, however many apps there are.
+//! Indexes apps by service name, to detect name conflicts without scanning all apps.
 
 use imbl::{OrdMap, OrdSet};
 use model::catalog::service_names;
 use model::{App, AppId, AppSpec};
 
-/// The apps by the names of their services.
+/// App IDs by service name.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Services(OrdMap<String, OrdSet<AppId>>);
 
 impl Services {
-    /// Those of these apps.
+    /// Builds the index for `apps`.
     pub(crate) fn of<'a>(apps: impl Iterator<Item = &'a App>) -> Self {
         let mut services = Self::default();
         apps.for_each(|it| services.replace(None, it.wanted()));
         services
     }
 
-    /// Takes note of an app that has another wanted definition, comes or goes.
+    /// Updates the index for an added, changed or removed app.
     pub(crate) fn replace(&mut self, before: Option<&AppSpec>, after: Option<&AppSpec>) {
         for (app, name) in before.into_iter().flat_map(names) {
             if let Some(apps) = self.0.get_mut(&name) {
@@ -31,7 +31,7 @@ impl Services {
         }
     }
 
-    /// The apps that are found under this name.
+    /// Returns the apps that register this service name.
     pub(crate) fn holders(&self, service: &str) -> impl Iterator<Item = &AppId> {
         self.0.get(service).into_iter().flatten()
     }

@@ -1,48 +1,48 @@
-//! What there is of an app, counted.
+//! Instance counts per app.
 
 use super::State;
 use model::{App, Goal, Health};
 
-/// What there is of an app, counted. What has ended is not there.
+/// An app's instance counts, excluding instances that have exited.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
-    /// Those that shall run, of what the app is brought to.
+    /// Instances of the target version that should run.
     pub new: Part,
-    /// Those that shall run, of anything else.
+    /// Instances of other versions that should run.
     pub old: Part,
-    /// Those that shall end.
+    /// Instances that should stop.
     pub ending: Part,
 }
 
-/// Some of an app's instances, counted.
+/// Counts by state for a subset of an app's instances.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Part {
-    /// On their way: their containers do not run yet.
+    /// Containers that are not running yet.
     pub staged: u32,
-    /// Their containers run.
+    /// Running containers.
     pub running: u32,
-    /// Those of them that serve: healthy, where there are health checks.
+    /// Running instances that pass their health checks or have none.
     pub serving: u32,
-    /// Those of them that fail their health checks.
+    /// Running instances that fail their health checks.
     pub unhealthy: u32,
-    /// On nodes that are lost: nobody knows how they are.
+    /// Instances on lost nodes, whose state is unknown.
     pub lost: u32,
 }
 
 impl Part {
-    /// All of them.
+    /// Returns the total.
     pub const fn len(&self) -> u32 {
         self.staged + self.running + self.lost
     }
 
-    /// Whether there are none.
+    /// Returns whether the total is zero.
     pub const fn is_empty(&self) -> bool {
         self.len() == 0
     }
 }
 
 impl State {
-    /// Counts what there is of an app; it takes as long as there are kinds of instances, not instances.
+    /// Counts an app's instances, in time proportional to the number of kinds.
     pub fn tally(&self, app: &App) -> Tally {
         let mut tally = Tally::default();
         for (_, members, one) in self.kinds(&app.id).filter(|it| !it.2.has_ended()) {
@@ -68,7 +68,7 @@ impl State {
         tally
     }
 
-    /// Whether as many instances serve as shall; while a deployment replaces them only new ones count.
+    /// Returns whether the desired number of instances are healthy. During a rollout only new ones count.
     pub(crate) fn is_whole(&self, app: &App) -> bool {
         let Tally { new, old, .. } = self.tally(app);
         new.serving + if app.is_turning() { 0 } else { old.serving } >= app.n_wanted()

@@ -41,8 +41,8 @@ impl State {
         if self.level() >= VOLUMES { self.settings.volume_retention_ms } else { 0 }
     }
 
-    /// Makes the definition that an agent receives name the snapshot of the running import, if that loads the instance's
-    /// volume. Agents need no other knowledge of imports.
+    /// Puts the running import's snapshot into the definition that the agent receives, if the import loads this
+    /// instance's volume. Agents need no other knowledge of imports.
     pub(crate) fn with_import(&self, instance: &Instance, mut spec: Arc<AppSpec>) -> Arc<AppSpec> {
         let import = instance.reservation.and_then(|volume| {
             let import = self.apps.get(&instance.app)?.running_import()?;
