@@ -1,4 +1,4 @@
-//! Has libFuzzer read bytes with one target of [`tests::fuzz`], whose name is in `TARGET`. `scripts/fuzz` builds and starts it.
+//! libFuzzer entry point for the [`tests::fuzz`] target named in `TARGET`. `scripts/fuzz` builds and runs it.
 
 #![no_main]
 
@@ -7,7 +7,7 @@ use tests::fuzz::Target;
 
 static TARGET: LazyLock<Target> = LazyLock::new(|| {
     let name = std::env::var("TARGET").unwrap_or_default();
-    Target::named(&name).unwrap_or_else(|| panic!("there is no target '{name}': tests/src/fuzz.rs lists them"))
+    Target::named(&name).unwrap_or_else(|| panic!("unknown target '{name}'; see tests/src/fuzz.rs for the list"))
 });
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| (TARGET.read)(bytes));

@@ -1,12 +1,13 @@
-//! Plays simulated worlds: one seed with its story, or many with a line of progress.
+//! Runs the deterministic simulation.
 //!
 //! ```text
-//! sim --seed 7              replays one seed, prints its story, and the promise that it breaks, if it does
-//! sim --seeds 1..1000       plays many, on all cores; worlds from a million on live for hours
-//! sim … --mutant NAME       with a planted fault (docs/reliability.md lists them)
-//! sim --mutants             finds all of them, and says in which worlds
+//! sim --seed 7              replay one seed; print its trace and any violated invariant
+//! sim --seeds 1..1000       run many seeds on all cores; seeds from 1000000 simulate hours
+//! sim … --mutant NAME       inject a bug (see tests/src/mutants.rs)
+//! sim --mutants             find the first seed that detects each injected bug
 //! ```
-//! Ends with 0 where every promise was kept, with 1 where one was broken, with 2 where it was not understood.
+//!
+//! Exits with 0 if all invariants hold, 1 on a violation and 2 on a usage error.
 
 use std::io::Write as _;
 use std::process::ExitCode;
@@ -49,14 +50,14 @@ fn one(seed: u64, mutant: Option<Mutant>, quiet: bool) -> ExitCode {
     let verdict = play(seed, mutant, !quiet);
     let mut out = std::io::stdout().lock();
     for line in &verdict.trace {
-        // Whoever closed the pipe has read enough.
+        // Ignore a closed pipe.
         let _ = writeln!(out, "{line}");
     }
     let _ = writeln!(out, "{:?}, trace {:016x}", verdict.figures, verdict.hash);
     end(&verdict)
 }
 
-/// Finds each planted fault, as `tests/src/mutants.rs` lists them.
+/// Finds a detecting seed for each injected bug and prints it in the format of `tests/src/mutants.rs`.
 fn all_mutants() -> ExitCode {
     let next = AtomicU64::new(0);
     let work = || {
@@ -96,18 +97,18 @@ fn many(first: u64, end_: u64, mutant: Option<Mutant>) -> ExitCode {
                 end(&verdict);
             }
             if (seed - first) % 50 == 49 {
-                eprintln!("{} worlds in {:.0} s", seed - first + 1, start.elapsed().as_secs_f64());
+                eprintln!("{} runs in {:.0} s", seed - first + 1, start.elapsed().as_secs_f64());
             }
             verdicts.push(verdict);
         }
     };
     let verdicts: Vec<Verdict> = std::thread::scope(|scope| {
         let threads: Vec<_> = (0..n_threads()).map(|_| scope.spawn(work)).collect();
-        threads.into_iter().flat_map(|it| it.join().expect("a world does not panic")).collect()
+        threads.into_iter().flat_map(|it| it.join().expect("simulation thread does not panic")).collect()
     });
     let broken = verdicts.iter().filter(|it| it.violation.is_some()).count();
     let all: Figures = verdicts.iter().map(|it| it.figures).sum();
-    println!("{} worlds, {broken} broke a promise; {all}; {:.0} s", verdicts.len(), start.elapsed().as_secs_f64());
+    println!("{} runs, {broken} violated an invariant; {all}; {:.0} s", verdicts.len(), start.elapsed().as_secs_f64());
     if broken == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
@@ -115,7 +116,7 @@ fn end(verdict: &Verdict) -> ExitCode {
     match &verdict.violation {
         None => ExitCode::SUCCESS,
         Some(violation) => {
-            println!("seed {} broke a promise. {violation}\nreplay: make sim SEED={}", verdict.seed, verdict.seed);
+            println!("seed {} violated an invariant. {violation}\nreplay: make sim SEED={}", verdict.seed, verdict.seed);
             ExitCode::FAILURE
         }
     }

@@ -1,21 +1,21 @@
-//! Agreement: members that have applied as much have the same state, and applied the same entries.
+//! Checks that all servers apply the same entries and have the same state at the same index.
 
 use super::{Check, Fact};
 use cluster::{Entry, State};
 use std::collections::BTreeMap;
 
-/// The first member to get somewhere says what the others must come to.
+/// The first server to reach an index sets the expected entry and state.
 #[derive(Default)]
 pub(super) struct Agreement {
     entries: BTreeMap<u64, Entry>,
     states: BTreeMap<u64, State>,
 }
 
-/// So many entries back a world remembers: who is further behind is judged again when it has caught up.
+/// How many entries are retained. A server that lags further is checked again once it catches up.
 const KEPT: usize = 5_000;
 
-/// What differs stays different. In a world that lives for hours the states after these first entries are compared now and
-/// then: to compare all takes a third of its time.
+/// After this many entries, states are only compared periodically. Divergence persists, and comparing every state would
+/// take a third of a long run's time.
 const EACH: u64 = 1_000;
 const NOW_AND_THEN: u64 = 8;
 
@@ -37,7 +37,7 @@ impl Agreement {
         if known {
             Ok(())
         } else {
-            Err(format!("member {member} has another state at {index} than the first that came there"))
+            Err(format!("server {member} has a different state at index {index} than the first server to reach it"))
         }
     }
 }
@@ -53,7 +53,7 @@ impl Check for Agreement {
                 let (index, entry) = (taken.entry.index, &taken.entry);
                 let known = self.entries.entry(index).or_insert_with(|| entry.clone());
                 if known != entry {
-                    return Err(format!("member {member} applied at {index}: {entry:?}; another one: {known:?}"));
+                    return Err(format!("server {member} applied {entry:?} at index {index}, but another server applied {known:?}"));
                 }
                 if self.entries.len() > KEPT {
                     self.entries.pop_first();

@@ -1,22 +1,21 @@
-//! Capacity: no node has more on it than it offers, and no transport of a host port has two holders; in the books, where an instance
-//! counts until its container is confirmed removed, and on the machines themselves.
+//! Checks that no node is overcommitted and no host port is assigned twice for the same transport. This must hold on
+//! the nodes and in the cluster state, where an instance counts until its container is confirmed removed.
 
 use super::{Check, Did, Fact};
 use crate::sim::docker::{Engine, Trouble};
 use cluster::{Command, InstanceId, Protocol, Resources, State, WantedHostPort};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Who has which host port, by transport.
+/// The holder of each host port and transport.
 type Held = BTreeMap<(u16, &'static str), InstanceId>;
 
 const NONE: WantedHostPort = WantedHostPort::None;
 
-/// Adds up.
 #[derive(Default)]
 pub(super) struct Capacity {
-    /// By which transports the host ports of instances are reached, also of those whose app is gone before they are.
+    /// The transports of each instance's host ports, kept because an app may be removed before its instances.
     transports: BTreeMap<InstanceId, Vec<Protocol>>,
-    /// What was on nodes that an operator forgot: nobody counts it any more.
+    /// Instances on nodes that an operator removed. They no longer count.
     forgotten: BTreeSet<InstanceId>,
 }
 
@@ -53,7 +52,7 @@ impl Capacity {
         for app in state.apps().filter(|it| !it.removing) {
             for port in app.current.spec.run.ports.iter().map(|it| it.service_port).filter(|it| *it > 0) {
                 if let Some(other) = chosen.insert(port, &app.id) {
-                    return Err(format!("service port {port} was given to {other} and to {}", app.id));
+                    return Err(format!("service port {port} was assigned to both {other} and {}", app.id));
                 }
             }
         }
@@ -84,13 +83,13 @@ impl Capacity {
             let capacity = state.node(id).ok_or_else(|| format!("{id}: instances on an unknown node"))?;
             let capacity = capacity.description.capacity;
             if exceeds(sum, capacity) {
-                return Err(format!("{id}: its instances and volumes hold {sum:?} of {capacity:?}"));
+                return Err(format!("{id}: instances and volumes reserve {sum:?} of {capacity:?}"));
             }
         }
         Ok(())
     }
 
-    /// What runs on a node that was forgotten, and came back, is not known before its agent says so.
+    /// When a removed node rejoins, its containers are unknown until its agent reports them.
     fn is_held_by_forgotten(&self, engine: &Engine, port: u16) -> bool {
         let mut held = engine.containers.values().filter(|it| it.ports.iter().any(|it| it.0 == port));
         held.any(|it| self.forgotten.contains(&it.instance))
@@ -104,12 +103,12 @@ impl Capacity {
             for (port, protocol) in &container.ports {
                 for transport in transports(*protocol) {
                     if let Some(other) = ports.insert((*port, transport), name) {
-                        return Err(format!("port {port}/{transport} is of {other} and of {name}"));
+                        return Err(format!("port {port}/{transport} is bound by both {other} and {name}"));
                     }
                 }
             }
         }
-        if exceeds(sum, engine.capacity) { Err(format!("its containers take {sum:?}")) } else { Ok(()) }
+        if exceeds(sum, engine.capacity) { Err(format!("containers use {sum:?}")) } else { Ok(()) }
     }
 }
 

@@ -1,11 +1,11 @@
-//! Conditions: a change that is made under one is made only where that holds: nobody has changed the app since, no
-//! deployment has it; and a kill ends those that it names.
+//! Checks that a change applies only if its preconditions hold: the expected version matches and no deployment locks
+//! the app. Also checks that a kill stops only the instances it names.
 
 use super::{Check, Fact};
 use crate::sim::machine::Taken;
 use cluster::{AppId, Command, Event, Expect};
 
-/// Needs no memory: each change is judged for itself.
+/// Stateless: each change is checked on its own.
 #[derive(Default)]
 pub(super) struct Conditions;
 
@@ -29,7 +29,7 @@ impl Check for Conditions {
                     _ => None,
                 });
                 return match ended.into_iter().find(|it| !instances.contains(it)) {
-                    Some(it) => Err(format!("{it} was ended by a kill of {instances:?}")),
+                    Some(it) => Err(format!("{it} was stopped by a kill of {instances:?}")),
                     None => Ok(()),
                 };
             }
@@ -47,11 +47,11 @@ fn held(taken: &Taken, app: &AppId, expect: Expect, force: bool) -> Result<(), S
         Expect::Version(version) => there == Some(version),
     };
     if !as_expected {
-        return Err(format!("{app} was changed under the condition {expect:?}, and was at {there:?}"));
+        return Err(format!("{app} was changed with precondition {expect:?} while at {there:?}"));
     }
     let holder = |it: &cluster::State| it.app(app).and_then(|it| it.deployment);
     let (before, after) = (holder(&taken.before), holder(&taken.after));
-    // A deployment that has all of its instances may hand over, as may one that is stuck on its own host port.
+    // A deployment may be superseded once all its instances have started, or if it is stuck on its own host port.
     let may_hand_over = taken.before.app(app).is_some_and(|it| {
         let own = || taken.before.instances_of(it).filter(|it| it.is_wanted());
         let n_started = own().filter(|new| new.is_running() && it.is_current(new)).count();
@@ -60,11 +60,11 @@ fn held(taken: &Taken, app: &AppId, expect: Expect, force: bool) -> Result<(), S
         (is_observing && n_started >= it.n_wanted() as usize)
             || (it.standing.declined && own().any(|old| !it.is_current(old)))
     });
-    // Any one stuck app of the change is enough for its whole deployment to be replaced.
+    // One stuck app is enough for its whole deployment to be superseded.
     let has_stuck_sibling =
         taken.before.apps().any(|it| it.id != *app && it.deployment == before && it.standing.declined);
     if !force && before.is_some() && after != before && !may_hand_over && !has_stuck_sibling {
-        return Err(format!("{app} was taken from {before:?} by {after:?}, and nobody had asked for that"));
+        return Err(format!("{app} moved from deployment {before:?} to {after:?} without force"));
     }
     Ok(())
 }

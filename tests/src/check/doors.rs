@@ -1,13 +1,13 @@
-//! Doors: nothing new is placed on a node that somebody has closed, and it opens when its time is over.
+//! Checks that nothing is placed on a cordoned node, and that a cordon is lifted when it expires.
 
 use super::{Check, Fact};
 use cluster::{Event, State};
 
-/// Needs no memory: the state says which nodes are closed.
+/// Stateless: cordons are in the cluster state.
 #[derive(Default)]
 pub(super) struct Doors;
 
-/// A node whose time is over is opened within this, milliseconds.
+/// An expired cordon must be lifted within this time.
 const OPENED_WITHIN_MS: u64 = 5_000;
 
 impl Check for Doors {
@@ -22,7 +22,7 @@ impl Check for Doors {
                     let Event::InstanceLaunched { instance } = event else { continue };
                     let is_closed = |it: &State| it.node(&instance.node).is_some_and(|it| it.cordon.is_some());
                     if is_closed(&taken.before) && is_closed(&taken.after) {
-                        return Err(format!("{} was placed on {}, which is closed", instance.id, instance.node));
+                        return Err(format!("{} was placed on cordoned node {}", instance.id, instance.node));
                     }
                 }
                 Ok(())
@@ -32,7 +32,7 @@ impl Check for Doors {
                 let is_over = |until: cluster::Moment| until.plus_ms(OPENED_WITHIN_MS) < *now;
                 let mut late = nodes.filter(|it| it.cordon.as_ref().and_then(|it| it.until).is_some_and(is_over));
                 match late.next() {
-                    Some(it) => Err(format!("{} was to open, and is closed: {:?}", it.id(), it.cordon)),
+                    Some(it) => Err(format!("{} is still cordoned after expiry: {:?}", it.id(), it.cordon)),
                     None => Ok(()),
                 }
             }

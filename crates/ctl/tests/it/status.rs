@@ -1,4 +1,4 @@
-//! What a user sees of how the cluster is.
+//! Tests of `ekiden status` and `ekiden open`.
 
 use crate::fake::wire::*;
 use crate::fake::{Fake, check};
@@ -30,7 +30,7 @@ fn cluster() -> Fake {
 }
 
 #[tokio::test]
-async fn status_is_the_cluster_at_a_glance_and_what_needs_attention() {
+async fn status_summarizes_cluster_and_lists_problems() {
     check(
         &cluster().run("status").await,
         "
@@ -73,7 +73,7 @@ Nothing needs attention.
 }
 
 #[tokio::test]
-async fn status_of_one_app_is_a_card() {
+async fn status_of_app_shows_details() {
     let mut crash = summary("/demo/crash", "crash-looping", "exit code 1", [1, 0, 0]);
     (crash["restarts"], crash["nextRetryAt"]) = (json!(14), json!("2026-11-21T05:25:00.000Z"));
     crash["lastFailure"] =
@@ -97,7 +97,7 @@ async fn status_of_one_app_is_a_card() {
 }
 
 #[tokio::test]
-async fn status_of_a_group_is_that_of_its_apps_and_idle_jobs_are_no_trouble() {
+async fn status_of_group_treats_idle_jobs_as_healthy() {
     let fake = cluster().on("GET /v3/apps/demo", 404, json!({ "message": "App '/demo' does not exist" })).on(
         "GET /v3/apps?group=/demo",
         200,
@@ -127,7 +127,7 @@ vm-2       lost    12s           -  ekiden explain vm-2
 }
 
 #[tokio::test]
-async fn apps_and_groups_have_pages() {
+async fn open_prints_ui_urls() {
     let fake = Fake::new().on("GET /v3/apps/demo/web", 200, summary("/demo/web", "running", "", [3, 3, 3])).on(
         "GET /v3/apps/demo",
         404,

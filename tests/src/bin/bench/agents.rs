@@ -1,4 +1,4 @@
-//! Simulated agents: what they are told to run runs at once, and passes all its checks.
+//! Simulated agents. Their instances run as soon as they are assigned and pass all checks.
 
 use crate::members::Members;
 use agent_core::{Dialer, Ended};
@@ -15,26 +15,26 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 const GIB: u64 = 1 << 30;
-/// A member that has not answered by then does not.
+/// How long to wait for a server's welcome message.
 const GREETED_WITHIN: Duration = Duration::from_secs(5);
 
-/// Connected agents; they hang up when this is dropped.
+/// Connected agents. Dropping this disconnects them.
 pub(crate) struct Agents {
     tasks: Vec<JoinHandle<Result<()>>>,
     seen: Arc<Seen>,
 }
 
-/// What all of them have seen together.
+/// Counters shared by all agents.
 #[derive(Default)]
 pub(crate) struct Seen {
-    /// Instances that they were told to run, and not to end.
+    /// Instances that are assigned and not told to stop.
     n_running: AtomicU64,
-    /// Agents whose first report is in the log.
+    /// Agents whose first report is committed.
     n_settled: AtomicU64,
 }
 
 impl Agents {
-    /// Connects that many to the leader, one after the other.
+    /// Connects `n_nodes` agents to the leader, one at a time.
     pub(crate) async fn start(members: &Members, n_nodes: usize) -> Result<Self> {
         let mut agents = Self { tasks: Vec::new(), seen: Arc::default() };
         let leader = members.link.to_string();
@@ -45,7 +45,7 @@ impl Agents {
         Ok(agents)
     }
 
-    /// Lets that many dial at once.
+    /// Connects `n_nodes` agents concurrently.
     pub(crate) fn storm(members: &Members, n_nodes: usize) -> Result<Self> {
         let seen: Arc<Seen> = Arc::default();
         let identities = (0..n_nodes).map(|n| identity(&members.authority, n)).collect::<Result<Vec<_>>>()?;
@@ -59,24 +59,23 @@ impl Agents {
         Ok(Self { tasks: identities.into_iter().enumerate().map(dial).collect(), seen })
     }
 
-    /// Instances that run on them.
     pub(crate) fn n_running(&self) -> u64 {
         self.seen.n_running.load(Ordering::Relaxed)
     }
 
-    /// How many of them have all their assignments, and what they saw is in the log.
+    /// Returns the number of agents that have all their assignments and whose reports are committed.
     pub(crate) fn n_settled(&self) -> u64 {
         self.seen.n_settled.load(Ordering::Relaxed)
     }
 
-    /// That many hang up for good.
+    /// Disconnects `n` agents permanently.
     pub(crate) fn hang_up(&mut self, n: usize) {
         for task in self.tasks.drain(..n) {
             task.abort();
         }
     }
 
-    /// Fails if one has lost its leader.
+    /// Fails if an agent has lost its connection to the leader.
     pub(crate) async fn check(&mut self) -> Result<()> {
         for task in self.tasks.iter_mut().filter(|it| it.is_finished()) {
             task.await?.context("a simulated agent")?;
@@ -91,8 +90,8 @@ impl Drop for Agents {
     }
 }
 
-/// Dials until it is taken in, with the pauses of real agents: a member takes in only so many strangers at a time, and
-/// one that has just begun to lead none yet.
+/// Connects, retrying with a real agent's backoff. A server limits concurrent unauthenticated connections, and a new
+/// leader accepts no agents at first.
 async fn taken_in(leader: &str, identity: &Identity, n: usize) -> (Link<Stream>, Duration) {
     let mut dialer = Dialer::new(vec![leader.to_owned()], n as u64);
     loop {
@@ -105,7 +104,7 @@ async fn taken_in(leader: &str, identity: &Identity, n: usize) -> (Link<Stream>,
     }
 }
 
-/// The certificate of one of them.
+/// Issues the TLS identity of agent `n`.
 fn identity(authority: &Authority, n: usize) -> Result<Identity> {
     let subject = Subject { cluster: "ekiden".to_owned(), role: Role::Agent(node(n).agent), since: 0 };
     Ok(Identity::new(authority.papers(&subject, SystemTime::now())?)?)
@@ -126,7 +125,7 @@ async fn greet(leader: &str, identity: &Identity, n: usize) -> Result<(Link<Stre
     .await?;
     match link.receive().await? {
         ToAgent::Welcome { alive_every_ms, .. } => Ok((link, Duration::from_millis(alive_every_ms))),
-        other => bail!("not taken in: {other:?}"),
+        other => bail!("registration failed: {other:?}"),
     }
 }
 
@@ -143,7 +142,7 @@ fn node(n: usize) -> NodeDescription {
     }
 }
 
-/// The instances of one agent that run; they are none when it is gone.
+/// The running instances of one agent. Dropping this subtracts them from the shared count.
 struct Running {
     instances: BTreeSet<InstanceId>,
     seen: Arc<Seen>,
@@ -192,10 +191,10 @@ async fn serve(mut link: Link<Stream>, alive_every: Duration, seen: Arc<Seen>) -
                     seen.n_settled.fetch_add(1, Ordering::Relaxed);
                 }
             }
-            ToAgent::Elsewhere { .. } | ToAgent::Refused { .. } => bail!("sent away: {message:?}"),
+            ToAgent::Elsewhere { .. } | ToAgent::Refused { .. } => bail!("redirected or rejected: {message:?}"),
             _ => {}
         }
-        // One report at a time, as agents do.
+        // Like a real agent, keep at most one report in flight.
         if !waits && !pending.is_empty() {
             (sequence, waits) = (sequence + 1, true);
             let observations = std::mem::take(&mut pending).into_values().collect();

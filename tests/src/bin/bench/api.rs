@@ -1,4 +1,4 @@
-//! What a member takes of memory, and how long a list of all apps takes.
+//! Measures server memory and the latency of listing all apps.
 
 use crate::Scale;
 use crate::http;
@@ -12,21 +12,20 @@ use cluster::{Command, Expect};
 use serde_json::{Value, json};
 use std::process::Stdio;
 
-pub(crate) const TITLE: &str = "A member: memory, and the list of all apps";
+pub(crate) const TITLE: &str = "Server memory and app list latency";
 
-const HOW: &str = "\
-Memory: a process of the bench's own that holds what a leader holds, the state and its agenda, with 10 000 nodes; \
-the difference of its resident memory between no instance and that many running ones, apps of 100 instances each included.
-The list: `GET /v2/apps` at the leader of three members, linearizable, over connections that are kept; \
-the apps have an environment, labels, a port and a health check.
-";
+const HOW: &str = "*Memory* is measured in a separate process that holds a leader's state and work queue for 10,000 nodes. It \
+         is the growth in resident memory from zero instances to the given number of running instances, including \
+         their apps (100 instances each).\n*List latency* is a linearizable `GET /v2/apps` against the leader of \
+         three servers, over keep-alive connections. Each app has environment variables, labels, a port and a health \
+         check.";
 
-/// The bench starts itself with this word to measure memory from nothing.
+/// The flag with which the benchmark runs itself, to measure memory in a fresh process.
 pub(crate) const CHILD: &str = "--memory-of";
 
 const N_NODES: usize = 10_000;
 
-/// Runs the whole.
+/// Runs this section.
 pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> Result<()> {
     table.section(TITLE);
     table.how(HOW);
@@ -40,14 +39,14 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
             .kill_on_drop(true)
             .output()
             .await?;
-        let bytes: f64 = String::from_utf8(child.stdout)?.trim().parse().context("the child prints a number")?;
+        let bytes: f64 = String::from_utf8(child.stdout)?.trim().parse().context("child process did not print a number")?;
         let per = bytes / f64::from(n_instances) * 100_000.0 / f64::from(1 << 20);
-        table.push(Row::plain(format!("memory per 100 000 instances, of {n_instances}"), per, "MiB"));
+        table.push(Row::plain(format!("memory per 100,000 instances, at {n_instances}"), per, "MiB"));
     }
 
     table.progress(&format!("a cluster with {} apps", scale.n_apps));
     let members = Members::start(scratch).await?;
-    table.push(Row::plain("memory of a member, empty", members.rss_mib()?, "MiB"));
+    table.push(Row::plain("memory of an empty server", members.rss_mib()?, "MiB"));
     for n in 0..scale.n_apps {
         let (status, answer) = http::ask(members.leader, "POST", "/v2/apps", &definition(n).to_string()).await?;
         if status != 201 {
@@ -69,13 +68,13 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
         table.push(Row::plain(format!("{what}, p99"), seen.p99_ms, "ms"));
         lines.push(vec![n_clients.to_string(), figure(seen.rate), figure(seen.p50_ms), figure(seen.p99_ms)]);
     }
-    table.push(Row::plain("its size", n_bytes as f64 / 1024.0, "KiB"));
-    table.push(Row::plain("memory of the largest member after that", members.rss_mib()?, "MiB"));
-    table.raw("The list", &["clients", "lists/s", "p50 ms", "p99 ms"], &lines);
+    table.push(Row::plain("response size", n_bytes as f64 / 1024.0, "KiB"));
+    table.push(Row::plain("memory of the largest server afterwards", members.rss_mib()?, "MiB"));
+    table.raw("App list", &["clients", "lists/s", "p50 ms", "p99 ms"], &lines);
     Ok(())
 }
 
-/// The process that is measured: prints by how many bytes that many running instances made it larger.
+/// Runs in the child process. Prints how many bytes of resident memory `n_instances` running instances add.
 pub(crate) fn child(n_instances: &str) -> Result<()> {
     let n_instances: usize = n_instances.parse()?;
     let mut world = World::new(N_NODES);
@@ -90,7 +89,7 @@ pub(crate) fn child(n_instances: &str) -> Result<()> {
     Ok(())
 }
 
-/// The `n`-th app of a list.
+/// Returns the definition of the `n`-th app.
 pub(crate) fn definition(n: usize) -> Value {
     json!({
         "id": format!("/team-{}/app-{n}", n % 40),
@@ -109,7 +108,7 @@ pub(crate) fn definition(n: usize) -> Value {
     })
 }
 
-/// One client that asks for a list, over a connection of its own.
+/// A client that requests a list over its own connection.
 pub(crate) struct Lister {
     pub(crate) connection: http::Connection,
     pub(crate) request: Vec<u8>,
@@ -119,7 +118,7 @@ impl Client for Lister {
     async fn once(&mut self) -> Result<()> {
         let answer = self.connection.exchange(&self.request).await?;
         if answer.status != 200 {
-            bail!("the list: {}", answer.status);
+            bail!("list request returned {}", answer.status);
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! How many changes three members accept, durably, beside etcd.
+//! Measures durable write throughput on three servers, compared with etcd.
 
 use crate::Scale;
 use crate::etcd::{Etcd, Putter};
@@ -11,29 +11,25 @@ use anyhow::{Result, bail};
 use serde_json::json;
 use std::time::Duration;
 
-pub(crate) const TITLE: &str = "Commands: three members on one machine, beside etcd";
+pub(crate) const TITLE: &str = "Writes: three servers on one host, compared with etcd";
 
-const HOW: &str = "\
-Three members of either system on loopback with default settings and their data on the same disk, both there all the time, \
-measured in turns.
-A client has one connection to the leader and one request at a time.
-*Ekiden*: acknowledged `PATCH /v2/apps/{id}?force=true` over HTTP/1.1, each client its own app, `instances` 1 and 2 in turns, \
-so that each is a change: a new version and a new deployment that takes the place of the last one.
-There are no nodes, so nothing is launched; the leader tries to place the instances all the same.
-*etcd*: acknowledged `Put` of 256 bytes over gRPC, each client its own key.
-The clients of both are handwritten and share one thread; what they cost of the two cores is said beside.
-A ratio is the median of the ratios of the rounds.
-What `perf` shows of it is [written down](decisions/0043-where-the-time-goes.md).
-";
+const HOW: &str = "Each system runs three servers on loopback, with default settings and data on the same disk. Both stay up \
+         and are measured alternately. Each client has one connection to the leader and one request in \
+         flight.\n*Ekiden*: acknowledged `PATCH /v2/apps/{id}?force=true` over HTTP/1.1. Each client alternates its \
+         own app between 1 and 2 `instances`, so every request creates a version and a deployment that supersedes \
+         the previous one. There are no nodes, so nothing launches, but the leader still attempts \
+         placement.\n*etcd*: acknowledged `Put` of 256 bytes over gRPC, one key per client.\nBoth clients are \
+         minimal implementations that share one thread; the table includes their CPU time. Each ratio is the median \
+         of the per-round ratios.";
 
 const CLIENTS: [usize; 4] = [1, 16, 64, 256];
 const N_ROUNDS: usize = 3;
 
-/// Runs the whole.
+/// Runs this section.
 pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> Result<()> {
     table.section(TITLE);
     table.how(HOW);
-    table.progress("starting three members of Ekiden and of etcd");
+    table.progress("starting three Ekiden servers and three etcd servers");
     let members = Members::start(scratch).await?;
     let etcd = Etcd::start(scratch).await?;
     for n in 0..CLIENTS[CLIENTS.len() - 1] {
@@ -62,14 +58,14 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
         }
     }
     judge(table, &seen);
-    table.push(Row::plain("memory of the largest member at the end", members.rss_mib()?, "MiB"));
+    table.push(Row::plain("memory of the largest server at the end", members.rss_mib()?, "MiB"));
     Ok(())
 }
 
-/// What one round of one number of clients showed.
+/// The result of one round at one client count.
 pub(crate) struct Sample {
     pub(crate) seen: Seen,
-    /// Processor time of all three members per command, microseconds.
+    /// CPU time of all three servers per write, in microseconds.
     pub(crate) members_us: f64,
 }
 
@@ -85,8 +81,8 @@ impl Sample {
 fn say(table: &Table, round: usize, n_clients: usize, who: &str, sample: &Sample) {
     let Seen { rate, p50_ms, p99_ms, client_us, .. } = sample.seen;
     table.progress(&format!(
-        "round {round}, {n_clients} clients: {who}: {rate:.0}/s, p50 {p50_ms:.2} ms, p99 {p99_ms:.2} ms, \
-         processor per command: members {:.0} µs, client {client_us:.0} µs",
+        "round {round}, {n_clients} clients: {who}: {rate:.0}/s, p50 {p50_ms:.2} ms, p99 {p99_ms:.2} ms, CPU per \
+         write: servers {:.0} µs, client {client_us:.0} µs",
         sample.members_us
     ));
 }
@@ -97,9 +93,9 @@ fn judge(table: &mut Table, seen: &[[Vec<Sample>; 2]]) {
         median(ours.iter().zip(theirs).map(|(ours, theirs)| of(ours) / of(theirs)))
     };
     let latency = ratio(0, |it| it.seen.p50_ms);
-    table.push(Row::at_most("median latency at 1 client, Ekiden over etcd", latency, 0.9, "×"));
+    table.push(Row::at_most("median latency at 1 client, Ekiden / etcd", latency, 0.9, "×"));
     for (n, n_clients) in CLIENTS.into_iter().enumerate() {
-        let what = format!("throughput at {n_clients} clients, Ekiden over etcd");
+        let what = format!("throughput at {n_clients} clients, Ekiden / etcd");
         let rate = ratio(n, |it| it.seen.rate);
         table.push(if n_clients >= 64 { Row::at_least(what, rate, 2.0, "×") } else { Row::plain(what, rate, "×") });
     }
@@ -122,18 +118,18 @@ fn judge(table: &mut Table, seen: &[[Vec<Sample>; 2]]) {
     }
     let heads = [
         "clients",
-        "who",
-        "commands/s",
+        "system",
+        "writes/s",
         "p50 ms",
         "p99 ms",
-        "commands/s of each round",
-        "members' processor µs",
-        "client's",
+        "writes/s per round",
+        "server CPU µs",
+        "client CPU µs",
     ];
-    table.raw("Medians of the rounds, processor time per command", &heads, &lines);
+    table.raw("Medians over all rounds, with CPU time per write", &heads, &lines);
 }
 
-/// Makes the app of one client.
+/// Creates the app of client `n`.
 pub(crate) async fn create(leader: &Door, n: usize) -> Result<()> {
     let app = json!({ "id": format!("/bench/app-{n}"), "cmd": "sleep 1000", "cpus": 0.1, "mem": 32, "instances": 0,
         "container": { "type": "DOCKER", "docker": { "image": "ekiden-demo:1" } } });
@@ -144,7 +140,7 @@ pub(crate) async fn create(leader: &Door, n: usize) -> Result<()> {
     Ok(())
 }
 
-/// One client that scales one app up and down, over a connection of its own.
+/// A client that scales one app up and down over its own connection.
 pub(crate) struct Patcher {
     connection: http::Connection,
     requests: [Vec<u8>; 2],

@@ -1,4 +1,4 @@
-//! How fast containers come, and come back: a bare client of the engine's API, Ekiden, and Docker Swarm.
+//! Measures container start and replacement time for a bare Docker API client, Ekiden and Docker Swarm.
 
 use crate::Scale;
 use crate::engine::{self, Engine, IMAGE};
@@ -20,37 +20,35 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 
-pub(crate) const TITLE: &str = "Containers: from the command to all of them running";
+pub(crate) const TITLE: &str = "Container start and replacement time";
 
-const HOW: &str = "\
-A Docker engine of the bench's own, in a network namespace of its own, so that nothing else on the machine's engine counts.
-Bridge network, one published port, 32 MiB, the same small static image, already there.
-*Bare* is a client of the engine's API that creates and starts containers with the same limits, so many at a time, \
-and nothing else; the best concurrency is the one that all is compared with.
-*Ekiden* is `ekiden dev`, from sending `POST /v2/apps` to `tasksRunning` in `GET /v2/apps/{id}`, asked every 10 ms.
-*Swarm* is the engine's own, from creating the service to the number of running tasks, asked every 10 ms; \
-its ports are published in mode `host`, which is what a bridge container's are; with its default routing mesh it is slower.
-In turns, with all containers removed in between; a ratio is the median of the ratios of the rounds.
-A replacement counts from the request to kill a container to the engine's event that another one started; \
-an instance that is killed has lived longer than its app's backoff, so that no delay is due.
-*Bare, killed* is the least that anybody can do: a client that hears the engine's event that a container has ended, and \
-creates and starts another one at once, while the engine still tidies up after the first; how long the event itself \
-takes is said for each.
-";
+const HOW: &str = "The benchmark runs a private Docker daemon in its own network namespace, so other containers on the host do \
+         not affect it. All containers use a bridge network, one published port, 32 MiB of memory and the same \
+         small, preloaded static image.\n*Bare* is a Docker API client that only creates and starts containers, with \
+         the same limits and a fixed concurrency. Its fastest concurrency is the baseline.\n*Ekiden* is `ekiden \
+         dev`, timed from `POST /v2/apps` until `tasksRunning` in `GET /v2/apps/{id}` reaches the target, polled \
+         every 10 ms.\n*Swarm* is the daemon's swarm mode, timed from creating the service until all tasks run, \
+         polled every 10 ms. It publishes ports in `host` mode to match bridge containers; its default routing mesh \
+         is slower.\nThe systems run alternately, and all containers are removed between runs. Each ratio is the \
+         median of the per-round ratios.\nReplacement time runs from the kill request to Docker's start event for \
+         the replacement. Killed instances are older than their app's backoff, so no launch delay applies.\n*Bare, \
+         killed* is the lower bound: a client that creates and starts a container as soon as it receives Docker's \
+         exit event, while Docker is still cleaning up. The latency of the exit event is listed separately for each \
+         system.";
 
-/// How many containers the bare client has in the making at a time.
+/// How many containers the bare client starts concurrently.
 const CONCURRENCY: [usize; 3] = [4, 8, 12];
-/// What a replacement is compared with.
+/// The name of the baseline for replacement time.
 const BARE: &str = "bare create and start";
 const MEMORY: u64 = 32 << 20;
-/// An app's instances while they are killed one by one.
+/// The instance count of the app in the kill benchmark.
 const N_KILLED_FROM: usize = 3;
 
-/// Runs the whole.
+/// Runs this section.
 pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> Result<()> {
     table.section(TITLE);
     table.how(HOW);
-    table.progress("starting a Docker engine of the bench's own");
+    table.progress("starting a private Docker daemon");
     let engine = Engine::start(scratch).await?;
     let bench = Bench { engine, scratch };
     table.progress("warming up");
@@ -78,10 +76,10 @@ impl Bench<'_> {
             note(table, &mut seen, round, "Ekiden", self.ekiden(n).await?);
         }
         let best = CONCURRENCY.map(bare_name);
-        let best = best.iter().min_by(|a, b| median_of(&seen, a).total_cmp(&median_of(&seen, b))).context("a best")?;
+        let best = best.iter().min_by(|a, b| median_of(&seen, a).total_cmp(&median_of(&seen, b))).context("no baseline")?;
         let ratio = |name: &str| median(seen[name].iter().zip(&seen[best]).map(|(it, bare)| it / bare));
-        table.push(Row::at_most(format!("{n} containers, Ekiden over {best}"), ratio("Ekiden"), 1.10, "×"));
-        table.push(Row::plain(format!("{n} containers, Swarm over {best}"), ratio("Swarm"), "×"));
+        table.push(Row::at_most(format!("{n} containers, Ekiden / {best}"), ratio("Ekiden"), 1.10, "×"));
+        table.push(Row::plain(format!("{n} containers, Swarm / {best}"), ratio("Swarm"), "×"));
         let lines: Vec<_> = seen
             .iter()
             .map(|(name, times)| {
@@ -92,7 +90,7 @@ impl Bench<'_> {
             })
             .collect();
         let rounds: Vec<_> = (1..=n_rounds).map(|it| format!("round {it}")).collect();
-        let mut heads = vec!["who", "median", "containers/s"];
+        let mut heads = vec!["system", "median", "containers/s"];
         heads.extend(rounds.iter().map(String::as_str));
         table.raw(&format!("Seconds to {n} running containers"), &heads, &lines);
         Ok(())
@@ -139,10 +137,10 @@ impl Bench<'_> {
         }
 
         let ratio = |name: &str| median_of(&seen, name) / median_of(&seen, BARE);
-        table.push(Row::at_most("killed to replaced, Ekiden over a bare create and start", ratio("Ekiden"), 1.25, "×"));
-        table.push(Row::plain("the same, bare: another one at the engine's event", ratio("bare, killed"), "×"));
-        table.push(Row::plain("the same, Swarm with restart delay 0", ratio("Swarm, delay 0"), "×"));
-        table.push(Row::plain("the same, Swarm by default", ratio("Swarm, default delay"), "×"));
+        table.push(Row::at_most("kill to replacement, Ekiden / bare create and start", ratio("Ekiden"), 1.25, "×"));
+        table.push(Row::plain("kill to replacement, bare client reacting to the exit event", ratio("bare, killed"), "×"));
+        table.push(Row::plain("kill to replacement, Swarm with restart delay 0", ratio("Swarm, delay 0"), "×"));
+        table.push(Row::plain("kill to replacement, Swarm with default delay", ratio("Swarm, default delay"), "×"));
         let lines: Vec<_> = seen
             .iter()
             .map(|(name, times)| {
@@ -150,7 +148,7 @@ impl Bench<'_> {
                 vec![name.clone(), figure(median_of(&seen, name) * 1e3), all.join(", ")]
             })
             .collect();
-        table.raw("Milliseconds until the container, or its replacement, runs", &["who", "median", "each"], &lines);
+        table.raw("Milliseconds until the container or its replacement runs", &["system", "median", "samples"], &lines);
         Ok(())
     }
 
@@ -158,8 +156,8 @@ impl Bench<'_> {
         Ok(self.engine.docker.list_containers(None).await?.len() as u64)
     }
 
-    /// Kills the oldest container of a settled app, again and again; notes the times until another one started, and
-    /// until the engine said that the first had ended, in seconds.
+    /// Kills the oldest container of a settled app `n` times. Records the seconds until its exit event and until the
+    /// replacement starts.
     async fn kill<F: Future<Output = Result<()>>>(
         &self,
         name: &str,
@@ -169,18 +167,18 @@ impl Bench<'_> {
     ) -> Result<()> {
         for _ in 0..n {
             settled().await?;
-            // Older than a backoff that has grown over all these failures.
+            // Outlive the backoff, which grows with each kill.
             tokio::time::sleep(Duration::from_millis(2_500)).await;
             let running = self.engine.docker.list_containers(None).await?;
             let oldest =
-                running.into_iter().min_by_key(|it| it.created).and_then(|it| it.id).context("no container")?;
+                running.into_iter().min_by_key(|it| it.created).and_then(|it| it.id).context("no running container")?;
             let mut events = Events::watch(&self.engine.docker).await?;
             let options = KillContainerOptionsBuilder::new().signal("SIGKILL").build();
             let asked = Instant::now();
             self.engine.docker.kill_container(&oldest, Some(options)).await?;
             let heard = events.started_after(asked).await?;
             seen.entry(name.to_owned()).or_default().push(heard.started);
-            seen.entry(format!("{name}: of it the engine's event")).or_default().extend(heard.ended);
+            seen.entry(format!("{name}: exit event only")).or_default().extend(heard.ended);
         }
         Ok(())
     }
@@ -207,10 +205,11 @@ impl Bench<'_> {
         Ok(took.as_secs_f64())
     }
 
-    /// Updates an app one instance after the other: how long new instances live first is paid twice, not for each.
+    /// Times a rolling update, one instance at a time. The minimum healthy time should be paid twice in total, not per
+    /// instance.
     async fn update(&self, table: &mut Table, scale: &Scale) -> Result<()> {
         let n = scale.n_kills;
-        table.progress(&format!("an update of {n} containers, one after the other"));
+        table.progress(&format!("rolling update of {n} containers, one at a time"));
         let server = self.start_ekiden().await?;
         server.deploy(n).await?;
         server.until_deployed().await?;
@@ -221,9 +220,9 @@ impl Bench<'_> {
         drop(server);
         self.engine.remove_all().await?;
         let waits = 2.0 * cluster::Settings::default().min_live_ms as f64 / 1e3;
-        table.push(Row::plain(format!("an update of {n} containers, one after the other"), took, "s"));
+        table.push(Row::plain(format!("rolling update of {n} containers, one at a time"), took, "s"));
         table.push(Row::plain(
-            "of that beside the two waits for new instances to live, for each",
+            "per container, excluding the two minimum healthy time waits",
             (took - waits) / n as f64,
             "s",
         ));
@@ -241,12 +240,12 @@ impl Bench<'_> {
         Ok(took.as_secs_f64())
     }
 
-    /// `ekiden dev` on the bench's own engine, with its node there.
+    /// Starts `ekiden dev` on the private daemon and waits for its node.
     async fn start_ekiden(&self) -> Result<Ekiden> {
         let [port] = free_ports()?;
         let listen = format!("127.0.0.1:{port}");
         let dir = self.scratch.fresh("ekiden-dev")?;
-        let dir = dir.to_str().context("a path in UTF-8")?;
+        let dir = dir.to_str().context("path is not UTF-8")?;
         let command = [&ekiden()?, "dev", "--data-dir", dir, "--listen", &listen];
         let host = engine::host();
         let envs = [("DOCKER_HOST", host.as_str()), ("EKIDEN_LOG", "info")];
@@ -260,7 +259,7 @@ impl Bench<'_> {
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
-        // What it does when it starts is over.
+        // Let startup work finish.
         tokio::time::sleep(Duration::from_millis(500)).await;
         Ok(Ekiden { _process: process, address })
     }
@@ -279,7 +278,7 @@ fn median_of(seen: &BTreeMap<String, Vec<f64>>, name: &str) -> f64 {
     median(seen[name].iter().copied())
 }
 
-/// Starts another container for each that ends, as soon as the engine says so.
+/// Starts a new container on every exit event.
 async fn replace_the_dead(docker: Docker) -> Result<()> {
     let mut events = Events::watch(&docker).await?;
     while let Some((what, _)) = events.heard.recv().await {
@@ -323,7 +322,7 @@ struct Ekiden {
 }
 
 impl Ekiden {
-    /// Posts the app, and waits until all its instances run.
+    /// Creates the app and waits until all its instances run.
     async fn deploy(&self, n: usize) -> Result<()> {
         let app = json!({
             "id": "/bench",
@@ -350,7 +349,7 @@ impl Ekiden {
         Ok(())
     }
 
-    /// Waits until no deployment is under way.
+    /// Waits until no deployment is in progress.
     async fn until_deployed(&self) -> Result<()> {
         let mut connection = http::Connection::open(self.address).await?;
         let request = http::request("GET", "/v2/deployments", "");
@@ -374,7 +373,7 @@ impl Ekiden {
     }
 }
 
-/// Asks until the number is reached.
+/// Polls until `running` returns `n`.
 async fn until(n: usize, mut running: impl AsyncFnMut() -> Result<u64>) -> Result<()> {
     let start = Instant::now();
     loop {
@@ -383,13 +382,13 @@ async fn until(n: usize, mut running: impl AsyncFnMut() -> Result<u64>) -> Resul
             return Ok(());
         }
         if start.elapsed() > Duration::from_mins(3) {
-            bail!("{n_running} after three minutes, and not {n}");
+            bail!("count is {n_running} after three minutes, expected {n}");
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
 
-/// The engine in swarm mode.
+/// The Docker daemon in swarm mode.
 struct Swarm<'a> {
     docker: &'a Docker,
 }
@@ -399,12 +398,12 @@ impl<'a> Swarm<'a> {
         let request: SwarmInitRequest =
             serde_json::from_value(json!({ "ListenAddr": "127.0.0.1:2377", "AdvertiseAddr": "127.0.0.1" }))?;
         docker.init_swarm(request).await?;
-        // What it does when it starts is over.
+        // Let startup work finish.
         tokio::time::sleep(Duration::from_secs(2)).await;
         Ok(Self { docker })
     }
 
-    /// `delay` is how long it waits before it starts a replacement, nanoseconds.
+    /// Creates the service. `delay` is the restart delay in nanoseconds.
     async fn create(&self, n: usize, delay: Option<i64>) -> Result<()> {
         let service: ServiceSpec = serde_json::from_value(json!({
             "Name": "bench",
@@ -437,22 +436,21 @@ impl<'a> Swarm<'a> {
     }
 }
 
-/// What the engine says of a container.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum What {
     Started,
     Ended,
 }
 
-/// Seconds from a request on.
+/// Event latencies, in seconds since a request.
 struct Heard {
-    /// Until a container had ended, where one did before.
+    /// Time to the preceding exit event, if any.
     ended: Option<f64>,
-    /// Until one started.
+    /// Time to the start event.
     started: f64,
 }
 
-/// The engine's events that a container started or ended, each with when the bench heard of it.
+/// Docker's container start and exit events, each with the time it was received.
 struct Events {
     heard: mpsc::UnboundedReceiver<(What, Instant)>,
     task: tokio::task::JoinHandle<()>,
@@ -472,18 +470,18 @@ impl Events {
                 }
             }
         });
-        // The engine does not say when it begins to send.
+        // Docker does not signal when the subscription is active.
         tokio::time::sleep(Duration::from_millis(200)).await;
         Ok(Self { heard, task })
     }
 
-    /// The first start after a request, and the last end before it.
+    /// Waits for the next start event. Also reports the last exit event before it.
     async fn started_after(&mut self, asked: Instant) -> Result<Heard> {
         let mut ended = None;
         loop {
             let next = tokio::time::timeout(Duration::from_mins(1), self.heard.recv());
             let (what, at) =
-                next.await.context("nothing started within a minute")?.context("the engine's events ended")?;
+                next.await.context("nothing started within a minute")?.context("Docker event stream closed")?;
             let after = at.saturating_duration_since(asked).as_secs_f64();
             match what {
                 What::Ended => ended = Some(after),

@@ -1,4 +1,4 @@
-//! How fast an app begins with data, beside copying them.
+//! Measures starting an app from a data snapshot, compared with copying the data.
 
 use crate::Scale;
 use crate::engine::{self, Engine, IMAGE};
@@ -12,21 +12,18 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-pub(crate) const TITLE: &str = "Data: a volume that begins with a snapshot";
+pub(crate) const TITLE: &str = "Volume import from a snapshot";
 
-const HOW: &str = "\
-An app whose persistent volume has that many bytes, half of them noise and half text; `ekiden dev` keeps its snapshot in a \
-directory of the same disk.
-*Imported* is from asking for a copy of the app in a new environment whose volume begins with the snapshot until it runs, \
-less what the same takes without data.
-*Copied* is `cp -a` of the volume and `sync`, with the volume in the page cache as the snapshot is.
-In turns; the ratio is the median of those of the rounds.
-";
+const HOW: &str = "The app's persistent volume holds half random bytes and half text. `ekiden dev` stores the snapshot in a \
+         directory on the same disk.\n*Import* is the time from requesting a copy of the app in a new environment, \
+         with its volume initialized from the snapshot, until it runs, minus the same time without data.\n*Copy* is \
+         `cp -a` of the volume followed by `sync`. The volume and the snapshot are both in the page cache.\nThe two \
+         run alternately. The ratio is the median of the per-round ratios.";
 
-/// No step takes longer.
+/// Timeout for each step.
 const PATIENCE: Duration = Duration::from_mins(5);
 
-/// Runs the whole.
+/// Runs this section.
 pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> Result<()> {
     table.section(TITLE);
     table.how(HOW);
@@ -53,11 +50,11 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
         match list["snapshots"][0]["status"].as_str() {
             Some("kept") => break list["snapshots"][0]["keptSize"].as_f64().unwrap_or_default(),
             Some("making") if begun.elapsed() < PATIENCE => tokio::time::sleep(Duration::from_millis(20)).await,
-            _ => bail!("the snapshot: {list}"),
+            _ => bail!("snapshot failed: {list}"),
         }
     };
-    table.push(Row::plain(format!("a snapshot of {mib} MiB is taken"), begun.elapsed().as_secs_f64(), "s"));
-    table.push(Row::plain("it takes in its store", kept, "MiB"));
+    table.push(Row::plain(format!("time to snapshot {mib} MiB"), begun.elapsed().as_secs_f64(), "s"));
+    table.push(Row::plain("stored snapshot size", kept, "MiB"));
 
     let (mut ratios, mut lines) = (Vec::new(), Vec::new());
     for round in 0..scale.n_rounds.max(3) {
@@ -72,8 +69,8 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
         ratios.push((full - empty) / copied);
         lines.push(vec![(round + 1).to_string(), figure(copied), figure(empty), figure(full)]);
     }
-    table.push(Row::at_most("imported over copied", median(ratios), 1.3, "×"));
-    table.raw("Seconds", &["round", "copied", "a copy of the app, without data", "with data"], &lines);
+    table.push(Row::at_most("import / copy", median(ratios), 1.3, "×"));
+    table.raw("Seconds", &["round", "copy", "app start without data", "app start with data"], &lines);
     drop(server);
     engine.remove_all().await
 }
@@ -93,7 +90,7 @@ fn database(mib: usize) -> Value {
     })
 }
 
-/// `ekiden dev` on the bench's engine.
+/// `ekiden dev` on the private Docker daemon.
 struct Server {
     address: SocketAddr,
     dir: PathBuf,
@@ -141,13 +138,13 @@ impl Server {
                 return Ok(());
             }
             if begun.elapsed() > PATIENCE {
-                bail!("{app} does not run: {answer}");
+                bail!("{app} is not running: {answer}");
             }
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
 
-    /// The only volume that there is.
+    /// Returns the directory of the only volume.
     fn volume(&self) -> Result<PathBuf> {
         let first = |dir: PathBuf| {
             let entry = std::fs::read_dir(&dir).with_context(|| dir.display().to_string())?.next();
@@ -156,7 +153,7 @@ impl Server {
         first(first(self.dir.join("agent/volumes"))?)
     }
 
-    /// Runs a copy of the app in an environment, and ends that again; returns the seconds until it ran.
+    /// Runs a copy of the app in a temporary environment. Returns the seconds until it was running.
     async fn preview(&self, name: &str, copy: &Value) -> Result<f64> {
         let path = format!("/v3/environments/previews/{name}");
         let begun = Instant::now();
@@ -167,7 +164,7 @@ impl Server {
         while std::fs::read_dir(self.dir.join("agent/volumes"))?.count() > 1 {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
-        // What is still written would be counted with the next.
+        // Pending writes would slow down the next measurement.
         as_root(&["sync"])?;
         Ok(took)
     }

@@ -1,7 +1,7 @@
-//! A Docker engine of the bench's own, in a network namespace of its own.
+//! A private Docker daemon in its own network namespace.
 //!
-//! Whatever else runs on the machine's engine is neither disturbed nor measured, and Swarm can be tried: it refuses an
-//! engine with `live-restore`.
+//! It isolates the benchmark from the host's containers. It also allows Swarm, which rejects a daemon with
+//! `live-restore`.
 
 use crate::process::{Process, Scratch, as_root, id, remove, root_words};
 use anyhow::{Context as _, Result, bail};
@@ -12,32 +12,31 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// The image that every container is made of.
+/// The image of all benchmark containers.
 pub(crate) const IMAGE: &str = "ekiden-demo:1";
 
 const NAMESPACE: &str = "ekiden-bench";
-/// Short: a Unix socket's path has at most 107 bytes, and containerd's are four directories below this.
+/// Keep this short: Unix socket paths are limited to 107 bytes, and containerd's are four levels below it.
 const RUN: &str = "/run/ekiden-bench";
 
-/// The running engine. Dropping it removes all its containers and everything else it made.
+/// The running daemon. Dropping it removes all its containers and files.
 pub(crate) struct Engine {
     daemon: Process,
     data: PathBuf,
-    /// A client of it.
     pub(crate) docker: Docker,
 }
 
 impl Engine {
-    /// Starts the engine and gives it the image.
+    /// Starts the daemon and loads the image.
     pub(crate) async fn start(scratch: &Scratch) -> Result<Self> {
         let data = scratch.file("engine");
         clear(&data)?;
         as_root(&["mkdir", "-p", RUN])?;
-        // `ip netns exec` would mount another /sys, without cgroups: `nsenter` does not.
+        // Use `nsenter`, because `ip netns exec` remounts /sys without cgroups.
         as_root(&["ip", "netns", "add", NAMESPACE])?;
         let net = format!("--net=/run/netns/{NAMESPACE}");
         as_root(&["nsenter", &net, "ip", "link", "set", "lo", "up"])?;
-        // The machine's own configuration may ask for live-restore.
+        // The host's configuration may enable live-restore.
         let config = scratch.file("engine.json");
         std::fs::write(&config, "{}")?;
         let (exec, pid, host) = (format!("{RUN}/x"), pid_file(), host());
@@ -57,7 +56,7 @@ impl Engine {
         while self.docker.ping().await.is_err() {
             self.daemon.check()?;
             if start.elapsed() > Duration::from_secs(30) {
-                bail!("the bench's own Docker engine does not answer");
+                bail!("the private Docker daemon is not responding");
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
@@ -86,7 +85,7 @@ impl Engine {
             .map(|id| async move {
                 let options = RemoveContainerOptionsBuilder::new().force(true).v(true).build();
                 match self.docker.remove_container(&id, Some(options)).await {
-                    // Somebody else is removing it, or has done so.
+                    // Already removed, or being removed.
                     Err(bollard::errors::Error::DockerResponseServerError { status_code: 404 | 409, .. }) => Ok(()),
                     done => done,
                 }
@@ -100,8 +99,8 @@ impl Engine {
 
 impl Drop for Engine {
     fn drop(&mut self) {
-        eprintln!("   removing the bench's own Docker engine …");
-        // Without this the daemon stops one container after the other, asking each nicely.
+        eprintln!("   removing the private Docker daemon …");
+        // Otherwise the daemon stops the containers gracefully, one at a time.
         let remove = "docker ps -aq | xargs -r docker rm -fv";
         let _ = Command::new("timeout")
             .args(["30", "sh", "-c", remove])
@@ -113,12 +112,12 @@ impl Drop for Engine {
         stop_daemon();
         self.daemon.ends_within(Duration::from_secs(20));
         if let Err(error) = clear(&self.data) {
-            eprintln!("   something is left of the bench's own Docker engine: {error:#}");
+            eprintln!("   failed to clean up the private Docker daemon: {error:#}");
         }
     }
 }
 
-/// How clients find the engine: a `DOCKER_HOST`.
+/// Returns the daemon's `DOCKER_HOST`.
 pub(crate) fn host() -> String {
     format!("unix://{RUN}/docker.sock")
 }
@@ -127,7 +126,7 @@ fn pid_file() -> String {
     format!("{RUN}/pid")
 }
 
-/// Asks the daemon to end, if its pid file still names it.
+/// Sends SIGTERM to the daemon if its pid file is still valid.
 fn stop_daemon() {
     let Ok(pid) = std::fs::read_to_string(pid_file()) else { return };
     let pid = pid.trim();
@@ -137,7 +136,7 @@ fn stop_daemon() {
     }
 }
 
-/// Removes whatever an engine of the bench left, also one that was killed.
+/// Removes everything that a private daemon left behind, even if it was killed.
 fn clear(data: &Path) -> Result<()> {
     stop_daemon();
     let start = Instant::now();
@@ -169,12 +168,12 @@ async fn wait_for_socket(path: &str) -> Result<Docker> {
             return Ok(docker);
         }
         if start.elapsed() > Duration::from_secs(30) {
-            bail!("the bench's own Docker engine makes no socket; its log is target/bench/engine.log");
+            bail!("the private Docker daemon did not create its socket; see target/bench/engine.log");
         }
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
 }
 
 fn text(path: &Path) -> Result<&str> {
-    path.to_str().context("a path in UTF-8")
+    path.to_str().context("path is not UTF-8")
 }

@@ -1,4 +1,4 @@
-//! Three members of etcd, and a client that does as little as can be asked of one: unary gRPC by hand on `h2`.
+//! A three-server etcd cluster, and a minimal unary gRPC client built on `h2`.
 
 use crate::http;
 use crate::load::Client;
@@ -12,12 +12,12 @@ use tokio::net::TcpStream;
 /// A cluster on loopback, with default settings and data on the real disk.
 pub(crate) struct Etcd {
     pub(crate) members: Vec<Process>,
-    /// Where the leader answers clients.
+    /// The leader's client address.
     pub(crate) leader: SocketAddr,
 }
 
 impl Etcd {
-    /// Starts three members and waits until one leads.
+    /// Starts three servers and waits for a leader.
     pub(crate) async fn start(scratch: &Scratch) -> Result<Self> {
         let ports: [u16; 6] = free_ports()?;
         let url = |port: u16| format!("http://127.0.0.1:{port}");
@@ -28,7 +28,7 @@ impl Etcd {
             let dir = scratch.fresh(&format!("etcd-{n}"))?;
             let (client, peer) = (url(ports[n]), url(ports[3 + n]));
             let name = format!("e{n}");
-            let mut command = vec!["etcd", "--name", &name, "--data-dir", dir.to_str().context("a path in UTF-8")?];
+            let mut command = vec!["etcd", "--name", &name, "--data-dir", dir.to_str().context("path is not UTF-8")?];
             command.extend(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
             command.extend(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
             command.extend(["--initial-cluster", &cluster, "--initial-cluster-token", "bench"]);
@@ -50,14 +50,14 @@ impl Etcd {
                 }
             }
             if start.elapsed() > Duration::from_secs(30) {
-                bail!("etcd finds no leader");
+                bail!("etcd did not elect a leader");
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     }
 }
 
-/// One client that puts one key again and again, over a connection of its own.
+/// A client that repeatedly puts one key over its own connection.
 pub(crate) struct Putter {
     sender: h2::client::SendRequest<Bytes>,
     head: ::http::Request<()>,
@@ -65,7 +65,7 @@ pub(crate) struct Putter {
 }
 
 impl Putter {
-    /// Connects; the value is of 256 bytes.
+    /// Connects and prepares a request with a 256-byte value.
     pub(crate) async fn connect(address: SocketAddr, key: &str) -> Result<Self> {
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
@@ -96,13 +96,13 @@ impl Client for Putter {
             code = trailers.get("grpc-status").cloned();
         }
         if code.as_ref().is_none_or(|it| it != "0") {
-            bail!("etcd refuses a put: grpc-status {code:?}");
+            bail!("etcd rejected a put: grpc-status {code:?}");
         }
         Ok(())
     }
 }
 
-/// A `PutRequest` (key is field 1, value field 2) behind gRPC's five bytes.
+/// Encodes a `PutRequest` (key is field 1, value is field 2) with the five-byte gRPC prefix.
 fn put_request(key: &[u8], value: &[u8]) -> Bytes {
     let mut message = BytesMut::new();
     for (tag, bytes) in [(0x0a, key), (0x12, value)] {

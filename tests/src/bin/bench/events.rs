@@ -1,4 +1,4 @@
-//! What a thousand readers of events cost a deployment, and whether each is told all of it.
+//! Measures how 1,000 event subscribers slow a deployment, and checks that each receives every event.
 
 use crate::Scale;
 use crate::agents::Agents;
@@ -17,35 +17,32 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::runtime::Runtime;
 
-pub(crate) const TITLE: &str = "Events: a deployment that a thousand read along";
+pub(crate) const TITLE: &str = "Event fan-out to 1,000 subscribers";
 
-const HOW: &str = "\
-Three members, and 50 simulated agents whose instances run as soon as they are assigned.
-An app is deployed, without readers and with them in turns, and removed again; \
-it counts from sending `POST /v2/apps` to `GET /v2/deployments` being empty, asked every 10 ms.
-A reader is a connection of its own to `GET /v2/events` at the leader, opened before; \
-all are told when none has got anything for a second, and must then have got the same.
-The readers have a thread of their own and only count; they share the two cores with the three members.
-Memory is the leader's, its peak from the request on.
-";
+const HOW: &str = "Three servers and 50 simulated agents whose instances run as soon as they are assigned. An app is deployed \
+         and removed, alternately with and without subscribers. Deployment time runs from `POST /v2/apps` until `GET \
+         /v2/deployments` is empty, polled every 10 ms.\nEach subscriber opens its own `GET /v2/events` connection \
+         to the leader beforehand. Delivery is complete when no subscriber has received anything for one second, and \
+         all must then have the same event count.\nThe subscribers only count events. They run on one thread and \
+         share the two cores with the three servers.\nMemory is the leader's peak since the request.";
 
 const N_NODES: usize = 50;
-/// Readers that got nothing for so long have got all.
+/// Delivery counts as complete after this long without an event.
 const QUIET: Duration = Duration::from_secs(1);
 const PATIENCE: Duration = Duration::from_mins(3);
 
-/// Runs the whole.
+/// Runs this section.
 pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> Result<()> {
     table.section(TITLE);
     table.how(HOW);
     let members = Members::start(scratch).await?;
     let mut agents = Agents::start(&members, N_NODES).await?;
     let mut rounds: [Vec<Round>; 2] = Default::default();
-    // One that does not count, for what is only allocated once.
+    // Warm-up round, to exclude one-time allocations.
     Round::run(&members, scale.n_instances, 0).await?;
     for round in 1..=scale.n_rounds {
         for (n_readers, rounds) in [0, scale.n_readers].into_iter().zip(&mut rounds) {
-            table.progress(&format!("round {round} with {n_readers} readers"));
+            table.progress(&format!("round {round} with {n_readers} subscribers"));
             rounds.push(Round::run(&members, scale.n_instances, n_readers).await?);
             agents.check().await?;
         }
@@ -54,18 +51,18 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
     Ok(())
 }
 
-/// What one deployment showed.
+/// The measurements of one deployment.
 struct Round {
-    /// Until it had ended.
+    /// Seconds until the deployment finished.
     deployed: f64,
-    /// Until the last reader had the last event.
+    /// Seconds until the last subscriber received the last event.
     told: f64,
-    /// Processor seconds of the leader, and of the bench.
+    /// CPU seconds of the leader and of the benchmark.
     leader: f64,
     client: f64,
-    /// Resident bytes of the leader before any reader came, before the deployment, and at most during it.
+    /// The leader's resident bytes: without subscribers, with subscribers, and at peak during the deployment.
     memory: [u64; 3],
-    /// Events that each reader got.
+    /// Events received by each subscriber.
     events: Vec<u64>,
     n_bytes: u64,
     n_cut_off: usize,
@@ -108,7 +105,7 @@ impl Round {
         Ok(Self { deployed, told, leader, client, memory, events, n_bytes, n_cut_off })
     }
 
-    /// How many readers did not get what they should have.
+    /// Returns the number of subscribers that missed events or were disconnected.
     fn n_wrong(&self) -> usize {
         let most = self.events.iter().max().copied().unwrap_or(0);
         self.events.iter().filter(|it| **it != most).count().max(self.n_cut_off)
@@ -121,23 +118,23 @@ fn judge(table: &mut Table, scale: &Scale, [alone, read]: &[Vec<Round>; 2]) {
     let n_events = read.iter().filter_map(|it| it.events.iter().min()).min().copied().unwrap_or(0);
     let n_wrong = read.iter().map(Round::n_wrong).max().unwrap_or(0);
     let what = format!("deployment of {} instances", scale.n_instances);
-    table.push(Row::plain(format!("{what}, no readers"), of(alone, |it| it.deployed), "s"));
-    table.push(Row::plain(format!("{what}, {} readers", scale.n_readers), of(read, |it| it.deployed), "s"));
-    table.push(Row::plain("until the last reader had the last event", of(read, |it| it.told), "s"));
+    table.push(Row::plain(format!("{what}, no subscribers"), of(alone, |it| it.deployed), "s"));
+    table.push(Row::plain(format!("{what}, {} subscribers", scale.n_readers), of(read, |it| it.deployed), "s"));
+    table.push(Row::plain("time until the last event was delivered", of(read, |it| it.told), "s"));
     let least = 4.0 * scale.n_instances as f64;
-    table.push(Row::at_least("events that every reader got, at least", n_events as f64, least, ""));
-    table.push(Row::at_most("readers that got fewer than another, or were cut off", n_wrong as f64, 0.0, ""));
-    table.push(Row::plain("leader's processor time, no readers", of(alone, |it| it.leader), "s"));
+    table.push(Row::at_least("minimum events per subscriber", n_events as f64, least, ""));
+    table.push(Row::at_most("subscribers that missed events or were disconnected", n_wrong as f64, 0.0, ""));
+    table.push(Row::plain("leader CPU time, no subscribers", of(alone, |it| it.leader), "s"));
     table.push(Row::plain(
-        format!("leader's processor time, {} readers", scale.n_readers),
+        format!("leader CPU time, {} subscribers", scale.n_readers),
         of(read, |it| it.leader),
         "s",
     ));
     let per = of(read, |it| it.leader * 1e6 / it.events.iter().sum::<u64>() as f64);
-    table.push(Row::plain("the same per event that was sent", per, "µs"));
-    table.push(Row::plain("leader's memory, no readers", of(read, |it| it.memory[0] as f64) / mib, "MiB"));
-    table.push(Row::plain("its memory, all readers there", of(read, |it| it.memory[1] as f64) / mib, "MiB"));
-    table.push(Row::plain("its memory at most during the deployment", of(read, |it| it.memory[2] as f64) / mib, "MiB"));
+    table.push(Row::plain("leader CPU time per event sent", per, "µs"));
+    table.push(Row::plain("leader memory, no subscribers", of(read, |it| it.memory[0] as f64) / mib, "MiB"));
+    table.push(Row::plain("leader memory, all subscribers connected", of(read, |it| it.memory[1] as f64) / mib, "MiB"));
+    table.push(Row::plain("leader peak memory during the deployment", of(read, |it| it.memory[2] as f64) / mib, "MiB"));
     let mut lines = Vec::new();
     for (n_readers, rounds) in [0, scale.n_readers].into_iter().zip([alone, read]) {
         for round in rounds {
@@ -156,15 +153,15 @@ fn judge(table: &mut Table, scale: &Scale, [alone, read]: &[Vec<Round>; 2]) {
         }
     }
     let heads = [
-        "readers",
+        "subscribers",
         "deployed s",
-        "told s",
+        "delivered s",
         "events each",
-        "readers with fewer",
+        "incomplete subscribers",
         "MiB sent",
-        "leader's processor s",
-        "bench's",
-        "leader's memory MiB",
+        "leader CPU s",
+        "client CPU s",
+        "leader memory MiB",
     ];
     table.raw("Each deployment", &heads, &lines);
 }
@@ -175,7 +172,7 @@ fn app(n_instances: usize) -> String {
     .to_string()
 }
 
-/// Waits until nothing is being deployed.
+/// Waits until no deployment is in progress.
 pub(crate) async fn ended(members: &Members) -> Result<()> {
     let start = Instant::now();
     loop {
@@ -184,13 +181,13 @@ pub(crate) async fn ended(members: &Members) -> Result<()> {
             return Ok(());
         }
         if start.elapsed() > PATIENCE {
-            bail!("the deployment does not end: {status}: {answer}");
+            bail!("deployment timed out: {status}: {answer}");
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
 
-/// What one reader has got so far.
+/// One subscriber's counters.
 #[derive(Default)]
 struct Reader {
     n_events: AtomicU64,
@@ -198,14 +195,14 @@ struct Reader {
     cut_off: AtomicBool,
 }
 
-/// Readers of events, on a thread of their own; they hang up when this is dropped.
+/// Event subscribers on their own thread. Dropping this disconnects them.
 struct Readers {
     all: Vec<Arc<Reader>>,
     runtime: Option<Runtime>,
 }
 
 impl Readers {
-    /// Opens that many streams, all of them answered.
+    /// Opens `n` streams and waits for the first event on each.
     async fn open(address: SocketAddr, n: usize) -> Result<Self> {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let mut readers = Self { all: Vec::new(), runtime: None };
@@ -221,7 +218,7 @@ impl Readers {
         let start = Instant::now();
         while readers.counts().contains(&0) {
             if start.elapsed() > PATIENCE || readers.n_cut_off() > 0 {
-                bail!("{} of {n} readers were not let in", readers.counts().iter().filter(|it| **it == 0).count());
+                bail!("{} of {n} subscribers failed to connect", readers.counts().iter().filter(|it| **it == 0).count());
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
@@ -240,7 +237,7 @@ impl Readers {
         self.all.iter().filter(|it| it.cut_off.load(Ordering::Relaxed)).count()
     }
 
-    /// Waits until nobody gets anything any more; when the last one did, if anybody.
+    /// Waits until events stop arriving. Returns the time of the last one, or `None` without subscribers.
     async fn quiet(&self) -> Result<Option<Instant>> {
         if self.all.is_empty() {
             return Ok(None);
@@ -249,7 +246,7 @@ impl Readers {
         let (mut counts, mut last) = (self.counts(), start);
         while last.elapsed() < QUIET {
             if start.elapsed() > PATIENCE {
-                bail!("readers are told more and more");
+                bail!("the event stream never went idle");
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
             let now = self.counts();
@@ -274,7 +271,7 @@ impl Reader {
         let mut stream = TcpStream::connect(address).await?;
         stream.write_all(b"GET /v2/events HTTP/1.1\r\nhost: bench\r\naccept: text/event-stream\r\n\r\n").await?;
         let mut buffer = vec![0; 16 * 1024];
-        // The last two bytes of what was read before stay in front: an event may begin across the seam.
+        // Keep the previous two bytes at the front, because an event marker may span two reads.
         loop {
             let n = stream.read(&mut buffer[2..]).await?;
             if n == 0 {
@@ -287,7 +284,7 @@ impl Reader {
     }
 }
 
-/// Counts lines that begin with `ev`, as `event: …` does; no chunk's size has a `v`, and JSON has no line's end.
+/// Counts lines that start with `ev`, as in `event: …`. Chunk sizes contain no `v`, and the JSON contains no newline.
 fn n_events(text: &[u8]) -> u64 {
     let starts = text.iter().zip(&text[1..]).zip(&text[2..]);
     starts.filter(|((a, b), c)| **a == b'\n' && **b == b'e' && **c == b'v').count() as u64

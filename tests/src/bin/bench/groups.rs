@@ -1,4 +1,4 @@
-//! How long whole groups take: to put, to put again, and to list with all that is in them.
+//! Measures creating, resubmitting and listing large groups.
 
 use crate::Scale;
 use crate::agents::Agents;
@@ -12,22 +12,19 @@ use anyhow::{Result, bail};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
-pub(crate) const TITLE: &str = "Groups: thousands of apps in one request and in one answer";
+pub(crate) const TITLE: &str = "Groups with thousands of apps";
 
-const HOW: &str = "\
-Three members, and 50 simulated agents whose instances run and are healthy as soon as they are assigned; \
-apps as in the list of all apps, two instances each, ten to a group and ten such groups to the next.
-A `PUT` carries a tenth of the apps of the largest list, in one request and one deployment; \
-it counts from its first byte to the answer, and again, unchanged, when the deployment has ended.
-A `GET` is linearizable, from one client over a connection that is kept, to the last byte; *groups* is \
-`GET /v2/groups` with `embed` of `group.groups`, `group.apps`, `group.apps.deployments`, `group.apps.counts` and \
-`group.apps.readiness`, *tasks* is `GET /v2/apps?embed=apps.tasks`.
-The worst includes the first, which prints all definitions; later ones find them printed.
-Memory is by how much the leader's peak of resident memory during all the `GET`s of a line is above what it had before \
-them, over the bytes of one answer.
-Before the long lists all members are killed and start again, so that the leader has printed nothing yet and holds \
-nothing that it freed.
-";
+const HOW: &str = "Three servers and 50 simulated agents whose instances are healthy as soon as they are assigned. The apps \
+         are those of the app list benchmark, with two instances each, ten apps per group and ten groups per parent \
+         group.\nEach `PUT` submits a tenth of the largest list's apps as one request and one deployment. It is \
+         timed from its first byte to the response, and repeated unchanged after the deployment finishes.\nEach \
+         `GET` is linearizable, comes from one client over a keep-alive connection, and is timed to the last byte. \
+         *groups* is `GET /v2/groups` with `embed` set to `group.groups`, `group.apps`, `group.apps.deployments`, \
+         `group.apps.counts` and `group.apps.readiness`. *tasks* is `GET /v2/apps?embed=apps.tasks`.\nThe worst case \
+         includes the first request, which serializes all definitions; later requests use the cached result.\nMemory \
+         is the growth of the leader's peak resident memory during a row's requests, divided by the size of one \
+         response. All servers are killed and restarted before the large lists, so the leader has no cached output \
+         and no freed memory to reuse.";
 
 const N_NODES: usize = 50;
 const N_PUTS: usize = 10;
@@ -40,7 +37,7 @@ const LISTS: [(&str, &str); 2] = [
     ),
 ];
 
-/// Runs the whole.
+/// Runs this section.
 pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> Result<()> {
     table.section(TITLE);
     table.how(HOW);
@@ -57,46 +54,46 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
             lists.extend(list(table, &members, scale, scale.n_apps, false).await?);
         }
     }
-    table.progress("members that start again");
+    table.progress("restarting the servers");
     drop(agents);
     members = members.restarted().await?;
     let mut agents = Agents::start(&members, N_NODES).await?;
     lists.extend(list(table, &members, scale, N_PUTS * scale.n_apps, true).await?);
     agents.check().await?;
     let heads = ["apps", "list", "KiB", "first ms", "p50 ms", "p99 ms", "worst ms", "memory + KiB"];
-    table.raw("The lists", &heads, &lists);
+    table.raw("List requests", &heads, &lists);
     let lines: Vec<_> = puts
         .iter()
         .enumerate()
         .map(|(n, it)| vec![(n * scale.n_apps).to_string(), ms(it.took), ms(it.again), ms(it.deployed)])
         .collect();
-    table.raw("Each `PUT`", &["apps there before", "answered ms", "again ms", "deployed ms"], &lines);
+    table.raw("Each `PUT`", &["existing apps", "response ms", "repeat ms", "deployed ms"], &lines);
     Ok(())
 }
 
-/// What putting a group showed.
+/// The measurements of one group `PUT`.
 struct Put {
     took: Duration,
     again: Duration,
-    /// Until all its instances were healthy.
+    /// Time until all instances were healthy.
     deployed: Duration,
     n_steps_again: usize,
 }
 
 fn report_put(table: &mut Table, n_apps: usize, n_bytes: usize, put: &Put) {
     let what = format!("`PUT /v2/groups`, {n_apps} apps, {} KiB", n_bytes / 1024);
-    table.push(Row::plain(format!("{what}: answered"), put.took.as_secs_f64() * 1e3, "ms"));
-    table.push(Row::plain("the same: all instances healthy", put.deployed.as_secs_f64() * 1e3, "ms"));
-    table.push(Row::plain("the same again, unchanged: answered", put.again.as_secs_f64() * 1e3, "ms"));
-    table.push(Row::at_most("its steps", put.n_steps_again as f64, 0.0, ""));
+    table.push(Row::plain(format!("{what}: response time"), put.took.as_secs_f64() * 1e3, "ms"));
+    table.push(Row::plain("time until all instances are healthy", put.deployed.as_secs_f64() * 1e3, "ms"));
+    table.push(Row::plain("unchanged `PUT`: response time", put.again.as_secs_f64() * 1e3, "ms"));
+    table.push(Row::at_most("unchanged `PUT`: deployment steps", put.n_steps_again as f64, 0.0, ""));
 }
 
-/// A group of groups of apps; the `n`-th.
+/// Returns the `n`-th tree of nested groups as JSON.
 fn part(n: usize, n_apps: usize) -> String {
     let app = |k: usize| {
         let mut app = definition(n * n_apps + k);
         app["id"] = json!(format!("app-{k}"));
-        // The ports that are chosen are as many as these apps, and others may want one too.
+        // Set the port explicitly: these apps would use up the automatic service port range.
         app["container"]["portMappings"][0]["servicePort"] = json!(20_000 + n * n_apps + k);
         app
     };
@@ -113,7 +110,7 @@ fn part(n: usize, n_apps: usize) -> String {
 /// Puts a group, waits for its deployment, and puts it again.
 async fn put(members: &Members, agents: &mut Agents, n: usize, body: &str) -> Result<Put> {
     let path = format!("/v2/groups//part-{n}");
-    // The first is put into the root.
+    // The first tree goes to the root group.
     let path = if n == 0 { "/v2/groups" } else { &path };
     let start = Instant::now();
     accepted(members, path, body).await?;
@@ -121,7 +118,7 @@ async fn put(members: &Members, agents: &mut Agents, n: usize, body: &str) -> Re
     while under_way(members).await? > 0 {
         agents.check().await?;
         if start.elapsed() > Duration::from_mins(1) {
-            bail!("the deployment of {path} does not end");
+            bail!("deployment of {path} timed out");
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
@@ -143,7 +140,7 @@ async fn accepted(members: &Members, path: &str, body: &str) -> Result<Value> {
     Ok(answer)
 }
 
-/// How many deployments there are.
+/// Returns the number of deployments in progress.
 async fn under_way(members: &Members) -> Result<usize> {
     let (status, answer) = http::ask(members.leader, "GET", "/v2/deployments", "").await?;
     match answer.as_array() {
@@ -152,7 +149,7 @@ async fn under_way(members: &Members) -> Result<usize> {
     }
 }
 
-/// Measures both lists; the bounds are on the long ones.
+/// Measures both lists. Targets apply only if `bounded`, which is set for the large lists.
 async fn list(
     table: &mut Table,
     members: &Members,
@@ -180,7 +177,7 @@ async fn list(
         table.push(Row::plain(format!("{what}, p50"), seen.p50_ms, "ms"));
         table.push(row(format!("{what}, p99"), seen.p99_ms, 1_000.0, "ms"));
         table.push(row(format!("{what}, worst"), worst_ms, 1_000.0, "ms"));
-        table.push(row(format!("{what}, memory over bytes sent"), grown as f64 / n_bytes as f64, 2.0, "×"));
+        table.push(row(format!("{what}, memory growth / response size"), grown as f64 / n_bytes as f64, 2.0, "×"));
         let kib = |bytes: f64| format!("{:.0}", bytes / 1024.0);
         lines.push(vec![
             n_apps.to_string(),

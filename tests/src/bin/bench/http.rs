@@ -1,4 +1,5 @@
-//! The least HTTP/1.1 that measures a server and not its client: one connection, one request at a time.
+//! A minimal HTTP/1.1 client, so that client overhead does not skew results. It has one request in flight per
+//! connection.
 
 use anyhow::{Context as _, Result, bail};
 use serde_json::Value;
@@ -8,13 +9,12 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-/// Where a server is asked, and how.
+/// A server address with its TLS settings and token.
 #[derive(Clone)]
 pub(crate) struct Door {
     pub(crate) address: SocketAddr,
-    /// `None` where it is asked in the clear.
+    /// `None` for plain HTTP.
     pub(crate) tls: Option<TlsConnector>,
-    /// What it wants to see, if it does.
     pub(crate) token: Option<String>,
 }
 
@@ -25,7 +25,7 @@ impl From<SocketAddr> for Door {
 }
 
 impl Door {
-    /// The bytes of a request, with the token.
+    /// Encodes a request, including the token.
     pub(crate) fn request(&self, method: &str, path: &str, body: &str) -> Vec<u8> {
         let who = self.token.as_ref().map(|it| format!("authorization: token={it}\r\n")).unwrap_or_default();
         write(method, path, &who, body)
@@ -35,15 +35,15 @@ impl Door {
 trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
-/// One connection that is kept.
+/// A keep-alive connection.
 pub(crate) struct Connection {
     stream: Box<dyn Stream>,
     buffer: Vec<u8>,
-    /// The body of an answer that came in chunks.
+    /// The body of a chunked response.
     body: Vec<u8>,
 }
 
-/// What came back; the body is in the connection until the next request.
+/// A response. The body borrows the connection's buffer.
 pub(crate) struct Answer<'a> {
     pub(crate) status: u16,
     pub(crate) body: &'a [u8],
@@ -61,7 +61,7 @@ impl Connection {
         Ok(Self { stream, buffer: Vec::with_capacity(4096), body: Vec::new() })
     }
 
-    /// Sends a request that [`request`] made, and reads the whole answer.
+    /// Sends a request built by [`request`] and reads the whole response.
     pub(crate) async fn exchange(&mut self, request: &[u8]) -> Result<Answer<'_>> {
         self.stream.write_all(request).await?;
         self.buffer.clear();
@@ -85,7 +85,7 @@ impl Connection {
                 self.chunks(head).await?;
                 return Ok(Answer { status, body: &self.body });
             }
-            bail!("an answer without a length: {text}")
+            bail!("response has no length: {text}")
         };
         self.buffer.reserve((head + length).saturating_sub(self.buffer.len()));
         while self.buffer.len() < head + length {
@@ -94,7 +94,7 @@ impl Connection {
         Ok(Answer { status, body: &self.buffer[head..head + length] })
     }
 
-    /// Reads the chunks behind the head into one body.
+    /// Reads the chunks after the headers into `body`.
     async fn chunks(&mut self, head: usize) -> Result<()> {
         self.body.clear();
         self.buffer.drain(..head);
@@ -127,12 +127,12 @@ impl Connection {
     }
 }
 
-/// The bytes of a request by nobody in particular.
+/// Encodes an unauthenticated request.
 pub(crate) fn request(method: &str, path: &str, body: &str) -> Vec<u8> {
     write(method, path, "", body)
 }
 
-/// The bytes of a request with another line in its head.
+/// Encodes a request with an extra header line.
 fn write(method: &str, path: &str, line: &str, body: &str) -> Vec<u8> {
     let content = if body.is_empty() && method == "GET" {
         String::new()
@@ -143,7 +143,7 @@ fn write(method: &str, path: &str, line: &str, body: &str) -> Vec<u8> {
     format!("{head}\r\n{body}").into_bytes()
 }
 
-/// One request on a connection of its own; the status, and the body as JSON where it is.
+/// Sends one request on a new connection. Returns the status and the JSON body, or null if it is not JSON.
 pub(crate) async fn ask(door: impl Into<Door>, method: &str, path: &str, body: &str) -> Result<(u16, Value)> {
     let door = door.into();
     let request = door.request(method, path, body);

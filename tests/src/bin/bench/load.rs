@@ -1,34 +1,31 @@
-//! A closed loop of clients, and what they see.
+//! A closed-loop load generator.
 
 use crate::process::cpu_time;
 use anyhow::{Result, bail};
 use std::future::Future;
 use std::time::{Duration, Instant};
 
-/// One client: does one piece of work after another.
+/// A client that performs one operation at a time.
 pub(crate) trait Client: Send + 'static {
-    /// One piece, from asking to the answer.
+    /// Sends one request and waits for the response.
     fn once(&mut self) -> impl Future<Output = Result<()>> + Send;
 }
 
-/// What a number of clients saw.
+/// The results of a load run.
 #[derive(Clone, Debug)]
 pub(crate) struct Seen {
-    /// Pieces of work per second.
+    /// Operations per second.
     pub(crate) rate: f64,
-    /// Half of the pieces took at most this, milliseconds.
     pub(crate) p50_ms: f64,
-    /// 99 of 100 pieces took at most this, milliseconds.
     pub(crate) p99_ms: f64,
-    /// All took at most this, milliseconds.
     pub(crate) worst_ms: f64,
-    /// All pieces of work, those of the warm-up too.
+    /// Total operations, including the warm-up.
     pub(crate) n_all: usize,
-    /// Processor time of the clients themselves per piece, microseconds.
+    /// Client CPU time per operation, in microseconds.
     pub(crate) client_us: f64,
 }
 
-/// Lets all clients work for that long, after a warm-up.
+/// Runs all clients for `time`, after a warm-up.
 pub(crate) async fn drive<C: Client>(clients: Vec<C>, time: Duration) -> Result<Seen> {
     let start = Instant::now() + time / 8;
     let end = start + time;
@@ -65,7 +62,7 @@ pub(crate) async fn drive<C: Client>(clients: Vec<C>, time: Duration) -> Result<
         n_all += n;
     }
     if times.is_empty() {
-        bail!("no client got an answer within {time:?}");
+        bail!("no client received a response within {time:?}");
     }
     times.sort_unstable();
     let at = |share: f64| times[((times.len() - 1) as f64 * share) as usize].as_secs_f64() * 1e3;
@@ -79,7 +76,7 @@ pub(crate) async fn drive<C: Client>(clients: Vec<C>, time: Duration) -> Result<
     })
 }
 
-/// The middle one; the mean of the two in the middle of an even number.
+/// Returns the median, or NaN if there are no values.
 pub(crate) fn median(values: impl IntoIterator<Item = f64>) -> f64 {
     let mut values: Vec<f64> = values.into_iter().collect();
     values.sort_by(f64::total_cmp);

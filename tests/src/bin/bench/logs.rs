@@ -1,4 +1,4 @@
-//! What it costs to read what containers write: from the container to a reader that asks a member that does not lead.
+//! Measures the cost of streaming container logs to a client through a follower.
 
 use crate::Scale;
 use crate::engine::{Engine, IMAGE};
@@ -13,29 +13,26 @@ use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-pub(crate) const TITLE: &str = "Logs: from a container to a reader";
+pub(crate) const TITLE: &str = "Log streaming";
 
-const HOW: &str = "\
-Three members, and an agent on a Docker engine of the bench's own; a container that writes lines of 66 bytes, and one reader \
-of `GET /v3/logs?follow=true` at a member that does not lead.
-*All that it can*: the container writes 200 000 lines a second; what the reader cannot take is left out, and said.
-Processor time is that of the agent, and of all three members together, over the lines that were read; what the engine \
-takes to write them is not in it.
-*Nobody reads*: the agent's processor time beside a container that writes 1 000 lines a second.
-";
+const HOW: &str = "Three servers and one agent on a private Docker daemon. A container writes 66-byte lines, and one client \
+         reads `GET /v3/logs?follow=true` from a follower.\n*Maximum rate*: the container writes 200,000 lines per \
+         second. Lines that the client cannot keep up with are dropped and reported.\nCPU time is that of the agent \
+         and of the three servers combined, per line read. It excludes Docker's cost of writing the lines.\n*No \
+         reader*: the agent's CPU time while a container writes 1,000 lines per second.";
 
 const APP: &str = "/bench/writer";
 
-/// Runs the whole.
+/// Runs this section.
 pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> Result<()> {
     table.section(TITLE);
     table.how(HOW);
-    table.progress("starting a Docker engine of the bench's own");
+    table.progress("starting a private Docker daemon");
     let engine = Engine::start(scratch).await?;
     let members = Members::start(scratch).await?;
     let agent = members.agent(scratch, "logs")?;
     for (what, lines_per_s) in
-        [("nobody reads, 1 000 lines/s", 1_000), ("5 000 lines/s", 5_000), ("all that it can", 200_000)]
+        [("no reader, 1,000 lines/s", 1_000), ("5,000 lines/s", 5_000), ("maximum rate", 200_000)]
     {
         table.progress(what);
         write(&members, lines_per_s).await?;
@@ -43,7 +40,7 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
             let before = agent.cpu_seconds();
             tokio::time::sleep(scale.load).await;
             let used = (agent.cpu_seconds() - before) / scale.load.as_secs_f64();
-            table.push(Row::plain("nobody reads 1 000 lines/s: the agent", used * 1e3, "ms/s"));
+            table.push(Row::plain("no reader, 1,000 lines/s: agent CPU", used * 1e3, "ms/s"));
             continue;
         }
         let all = || members.processes.iter().map(Process::cpu_seconds).sum::<f64>();
@@ -51,14 +48,14 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
         let (lines, took) = read(members.follower(), scale.load).await?;
         let per_line = |used: f64| used * 1e6 / lines as f64;
         table.push(Row::plain(format!("{what}: read"), lines as f64 / took, "lines/s"));
-        table.push(Row::plain(format!("{what}: the agent"), per_line(agent.cpu_seconds() - before.0), "µs/line"));
-        table.push(Row::plain(format!("{what}: the members"), per_line(all() - before.1), "µs/line"));
+        table.push(Row::plain(format!("{what}: agent CPU"), per_line(agent.cpu_seconds() - before.0), "µs/line"));
+        table.push(Row::plain(format!("{what}: server CPU"), per_line(all() - before.1), "µs/line"));
     }
     drop((agent, members));
     engine.remove_all().await
 }
 
-/// Has the one instance write so much, and waits until it does.
+/// Deploys one instance that writes `lines_per_s` lines per second, and waits until it runs.
 async fn write(members: &Members, lines_per_s: u32) -> Result<()> {
     let app = json!({
         "id": APP, "instances": 1, "cpus": 0.01, "mem": 64,
@@ -68,7 +65,7 @@ async fn write(members: &Members, lines_per_s: u32) -> Result<()> {
     });
     let (status, answer) = http::ask(members.leader, "PUT", "/v2/apps/bench/writer", &app.to_string()).await?;
     if !matches!(status, 200 | 201) {
-        bail!("the app is refused, {status}: {answer}");
+        bail!("app was rejected with {status}: {answer}");
     }
     let begun = Instant::now();
     loop {
@@ -77,25 +74,25 @@ async fn write(members: &Members, lines_per_s: u32) -> Result<()> {
             return Ok(());
         }
         if begun.elapsed() > Duration::from_mins(1) {
-            bail!("the app does not run after 60 s: {answer}");
+            bail!("app is not running after 60 s: {answer}");
         }
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
 }
 
-/// Reads for so long; returns how many lines came, and the seconds in which they did.
+/// Reads logs for `time`. Returns the number of lines and the elapsed seconds.
 async fn read(member: SocketAddr, time: Duration) -> Result<(u64, f64)> {
     let mut stream = TcpStream::connect(member).await?;
     let path = format!("/v3/logs?app={APP}&follow=true&tail=0");
     let request = format!("GET {path} HTTP/1.1\r\nhost: bench\r\naccept: text/plain\r\n\r\n");
     stream.write_all(request.as_bytes()).await?;
     let (mut chunk, mut lines) = (vec![0; 1 << 18], 0);
-    // The first bytes are the answer's head; from then on it is read.
+    // Start timing after the response headers.
     let mut n = stream.read(&mut chunk).await?;
     let begun = Instant::now();
     while n > 0 && begun.elapsed() < time {
         n = tokio::time::timeout(Duration::from_secs(10), stream.read(&mut chunk)).await??;
-        // Pieces of the transfer end with a line's end too, beside which there is no carriage return in a line.
+        // Chunk framing ends in CRLF and log lines contain no CR, so count only bare LFs.
         lines += chunk[..n].windows(2).filter(|it| it[1] == b'\n' && it[0] != b'\r').count() as u64;
     }
     if n == 0 {

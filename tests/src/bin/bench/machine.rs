@@ -1,4 +1,4 @@
-//! What the figures were measured on.
+//! Describes the benchmark host.
 
 use crate::process::said;
 use std::fmt::Write as _;
@@ -7,14 +7,12 @@ use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::time::Instant;
 
-/// The head of `docs/benchmarks.md`: what it is, and the machine. `disk` is where data directories were.
+/// Returns the introduction and hardware table of `docs/benchmarks.md`. `disk` holds the data directories.
 pub(crate) fn head(disk: &Path) -> String {
-    let mut text = "# Benchmarks\n\n\
-        `make bench` measures all of this and writes this file; `make bench ONLY=\"plan commands\"` measures some of it again \
-        and keeps the rest.\n\
-        Systems that are compared run on the same machine and in turns, and the bounds are on their ratios: \
-        the absolute figures are those of a small machine whose two cores also carry the load generator.\n\n\
-        ## Machine\n\n| what | here |\n|---|---|\n"
+    let mut text = "# Benchmarks\n\n`make bench` runs all benchmarks and writes this file. `make bench ONLY=\"plan \
+             commands\"` reruns the named sections and keeps the rest.\nCompared systems run alternately on the same \
+             host, and targets apply to their ratios. The absolute figures come from a small host whose two cores \
+             also run the load generator.\n\n## Hardware\n\n| item | value |\n|---|---|\n"
         .to_owned();
     for (what, here) in describe(disk) {
         let _ = writeln!(text, "| {what} | {here} |");
@@ -22,11 +20,11 @@ pub(crate) fn head(disk: &Path) -> String {
     text
 }
 
-/// The date, and how busy the machine is: other work on it shows in the figures.
+/// Returns the date and the load average, since other work on the host affects the results.
 pub(crate) fn now() -> Option<String> {
     let date = said(&["date", "-u", "+%Y-%m-%d %H:%M UTC"])?;
     let load = std::fs::read_to_string("/proc/loadavg").ok()?;
-    Some(format!("{date}, with a load average of {} when it began", load.split(' ').next()?))
+    Some(format!("{date}, with a load average of {} at the start", load.split(' ').next()?))
 }
 
 fn describe(disk: &Path) -> Vec<(&'static str, String)> {
@@ -48,12 +46,12 @@ fn describe(disk: &Path) -> Vec<(&'static str, String)> {
         ("kernel", read("/proc/sys/kernel/osrelease").trim().to_owned()),
         ("file system", said(&["findmnt", "-no", "FSTYPE", "-T", &path]).unwrap_or_else(unknown)),
         ("`fdatasync` of 4 KiB, median", synced(disk).unwrap_or_else(|_| unknown())),
-        ("Docker engine", said(&["docker", "version", "--format", "{{.Server.Version}}"]).unwrap_or_else(unknown)),
+        ("Docker version", said(&["docker", "version", "--format", "{{.Server.Version}}"]).unwrap_or_else(unknown)),
         ("etcd", said(&["etcd", "--version"]).unwrap_or_else(unknown).replace("etcd Version: ", "")),
     ]
 }
 
-/// Overwrites one block again and again, durably each time.
+/// Measures the median time to overwrite and sync one block.
 fn synced(disk: &Path) -> std::io::Result<String> {
     let path = disk.join("sync");
     let file = File::create(&path)?;

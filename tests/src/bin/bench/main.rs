@@ -1,9 +1,11 @@
-//! `make bench`: measures, prints a table, and writes it to `docs/benchmarks.md`.
+//! `make bench`: runs the benchmarks, prints the results and writes them to `docs/benchmarks.md`.
 //!
 //! ```text
-//! bench [--quick] [SECTION...]      plan containers commands api groups events agents data logs secured; all where none is named
+//! bench [--quick] [SECTION...]
 //! ```
-//! With `--quick` it shows in a minute that everything works, and writes nothing.
+//!
+//! The sections are `plan`, `containers`, `commands`, `api`, `groups`, `events`, `agents`, `data`, `logs` and
+//! `secured`; the default is all. `--quick` is a one-minute smoke test that writes nothing.
 
 mod agents;
 mod api;
@@ -33,7 +35,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 
-/// The sections in the order of the document.
+/// The sections, in document order.
 const SECTIONS: [(&str, &str); 10] = [
     ("plan", PLAN),
     ("containers", containers::TITLE),
@@ -47,20 +49,18 @@ const SECTIONS: [(&str, &str); 10] = [
     ("secured", secured::TITLE),
 ];
 
-const PLAN: &str = "Deciding: plan + place + apply, one core";
-const PLAN_HOW: &str = "\
-In one thread, without disk, network or raft: from apps that were put into an empty cluster to all instances placed, \
-and from one more wanted instance of an app to its placement in a settled cluster.
-Nodes of four sizes in 50 racks; apps of 100 instances each, in 16 sizes.
-*Mixed* is a quarter each of no constraint, `GROUP_BY`, `UNIQUE` and `LIKE`.
-";
+const PLAN: &str = "Scheduler throughput on one core";
+const PLAN_HOW: &str = "Planning, placement and apply run on one thread, without disk, network or Raft. *Cold* places all instances \
+         of apps submitted to an empty cluster. *One more instance* scales an app up by one in a settled \
+         cluster.\nNodes come in four sizes across 50 racks. Apps have 100 instances each and come in 16 \
+         sizes.\n*Mixed* means a quarter each of no constraint, `GROUP_BY`, `UNIQUE` and `LIKE`.";
 
-/// How much is measured.
+/// Workload sizes.
 struct Scale {
     n_containers: usize,
     n_rounds: usize,
     n_kills: usize,
-    /// One round of one number of clients.
+    /// Duration of one round at one client count.
     load: Duration,
     n_apps: usize,
     n_instances: usize,
@@ -101,10 +101,10 @@ fn main() -> ExitCode {
     }
     let quick = wanted.iter().any(|it| it == "--quick");
     wanted.retain(|it| it != "--quick");
-    // One thread: the load generator shall leave the processor to those that it measures.
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+    // Use one thread, so that the load generator leaves the CPU to the systems under test.
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("build runtime");
     let result = runtime.block_on(interruptible(&wanted, quick));
-    // What decides in a thread of its own cannot be interrupted.
+    // The scheduler benchmark runs on a blocking thread and cannot be cancelled.
     runtime.shutdown_background();
     done(result)
 }
@@ -119,7 +119,7 @@ fn done(result: Result<()>) -> ExitCode {
     }
 }
 
-/// Runs until done, or until somebody wants it to end; then all it started is ended first.
+/// Runs until done or until a signal arrives. A signal stops all child processes first.
 async fn interruptible(wanted: &[String], quick: bool) -> Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
@@ -132,7 +132,8 @@ async fn interruptible(wanted: &[String], quick: bool) -> Result<()> {
 
 async fn run(wanted: &[String], quick: bool) -> Result<()> {
     if let Some(unknown) = wanted.iter().find(|it| SECTIONS.iter().all(|(name, _)| name != it)) {
-        bail!("no section {unknown}; there are plan containers commands api groups events agents data logs secured");
+        bail!("unknown section {unknown}; expected one of: plan containers commands api groups events agents data \
+                 logs secured");
     }
     let scratch = Scratch::take()?;
     let scale = if quick { &QUICK } else { &FULL };
@@ -145,7 +146,7 @@ async fn run(wanted: &[String], quick: bool) -> Result<()> {
         if !wanted.is_empty() && !wanted.iter().any(|it| it == name) {
             continue;
         }
-        let when = machine::now().context("no date, or no load average")?;
+        let when = machine::now().context("cannot read the date or the load average")?;
         let mut table = Table::default();
         match name {
             "plan" => {

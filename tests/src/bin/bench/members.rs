@@ -1,4 +1,4 @@
-//! Three members of Ekiden's control plane on loopback, on their own or with simulated agents.
+//! A three-server Ekiden cluster on loopback.
 
 use crate::engine;
 use crate::http::{self, Door};
@@ -15,22 +15,22 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::{CertificateDer, pem::PemObject as _};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
-/// A cluster on loopback, with data on the real disk and default settings, but for the number of deployments.
+/// A loopback cluster with data on the real disk. Settings are the defaults, except for the deployment limit.
 pub(crate) struct Members {
     pub(crate) processes: Vec<Process>,
-    /// Where the leader answers clients.
+    /// The leader's API address.
     pub(crate) leader: SocketAddr,
-    /// Where the leader answers agents.
+    /// The leader's RPC address.
     pub(crate) link: SocketAddr,
-    /// Who makes certificates for simulated agents.
+    /// The CA that issues certificates for simulated agents.
     pub(crate) authority: Authority,
-    /// How they are asked, where that is by TLS.
+    /// Set if the API uses TLS.
     tls: Option<TlsConnector>,
     leading: usize,
     seats: Vec<Seat>,
 }
 
-/// How a member is started, and where it answers.
+/// A server's command line and addresses.
 struct Seat {
     command: Vec<String>,
     log: PathBuf,
@@ -39,12 +39,12 @@ struct Seat {
 }
 
 impl Members {
-    /// Starts three members and waits until one leads.
+    /// Starts three servers and waits for a leader.
     pub(crate) async fn start(scratch: &Scratch) -> Result<Self> {
         Self::found(scratch, "ekiden", false).await
     }
 
-    /// The same with an API that speaks TLS and wants a token; returns how it is asked.
+    /// Like `start`, with TLS and token authentication. Also returns an authenticated endpoint.
     pub(crate) async fn secured(scratch: &Scratch) -> Result<(Self, Door)> {
         let members = Self::found(scratch, "ekiden-secured", true).await?;
         let mut door = Door { address: members.leader, tls: members.tls.clone(), token: None };
@@ -54,7 +54,7 @@ impl Members {
         Ok((members, door))
     }
 
-    /// `name` is that of their files.
+    /// `name` is the prefix of the servers' files.
     async fn found(scratch: &Scratch, name: &str, secured: bool) -> Result<Self> {
         let ports: [u16; 6] = free_ports()?;
         let mut members = String::new();
@@ -84,14 +84,14 @@ impl Members {
             let dir = scratch.fresh(&format!("{name}-{n}"))?;
             let subject = Subject { cluster: "ekiden".to_owned(), role: Role::Member(n as u64 + 1), since: 0 };
             authority.papers(&subject, now)?.store(&dir)?;
-            let dir = dir.to_str().context("a path in UTF-8")?;
+            let dir = dir.to_str().context("path is not UTF-8")?;
             let config = scratch.file(&format!("{name}-{n}.toml"));
             let (http, link) = (ports[n], ports[3 + n]);
             let own = format!("id = {}\nlisten = \"127.0.0.1:{http}\"\nlink_listen = \"127.0.0.1:{link}\"\n", n + 1);
-            // Every client of the benches has a deployment of its own under way.
+            // Every benchmark client has its own deployment in progress.
             let limit = "\n[settings]\nmax_deployments = 100000\n";
             std::fs::write(&config, format!("{own}data_dir = \"{dir}\"\n{limit}{tls}{members}"))?;
-            let config = config.to_str().context("a path in UTF-8")?;
+            let config = config.to_str().context("path is not UTF-8")?;
             let [http, link] = [http, link].map(|it| SocketAddr::from(([127, 0, 0, 1], it)));
             let command = [program.as_str(), "server", "--config", config].map(str::to_owned).to_vec();
             seats.push(Seat { command, log: scratch.file(&format!("{name}-{n}.log")), http, link });
@@ -100,7 +100,7 @@ impl Members {
         Self::seated(seats, authority, tls).await
     }
 
-    /// Kills all members and starts them again with the data they have.
+    /// Kills all servers and restarts them with their existing data.
     pub(crate) async fn restarted(self) -> Result<Self> {
         drop(self.processes);
         Self::seated(self.seats, self.authority, self.tls).await
@@ -126,13 +126,13 @@ impl Members {
                 }
             }
             if start.elapsed() > Duration::from_secs(30) {
-                bail!("Ekiden finds no leader");
+                bail!("Ekiden did not elect a leader");
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     }
 
-    /// An agent of theirs on the bench's own engine; `name` is that of its node and files.
+    /// Starts an agent on the private Docker daemon. `name` names its node and files.
     pub(crate) fn agent(&self, scratch: &Scratch, name: &str) -> Result<Process> {
         let dir = scratch.fresh(&format!("agent-{name}"))?;
         let subject = Subject { cluster: "ekiden".to_owned(), role: Role::Agent(1), since: 0 };
@@ -142,28 +142,28 @@ impl Members {
         let rest = format!("data_dir = \"{}\"\n[docker]\nhost = \"{host}\"\n", dir.display());
         let text = format!("name = \"{name}\"\naddress = \"127.0.0.1\"\nservers = [\"{link}\"]\n{rest}");
         std::fs::write(&config, text)?;
-        let command = [&ekiden()?, "agent", "--config", config.to_str().context("a path in UTF-8")?];
+        let command = [&ekiden()?, "agent", "--config", config.to_str().context("path is not UTF-8")?];
         Process::start(&command, &[("EKIDEN_LOG", "warn")], &scratch.file(&format!("agent-{name}.log")))
     }
 
-    /// Where one answers clients that does not lead.
+    /// Returns a follower's API address.
     pub(crate) fn follower(&self) -> SocketAddr {
         self.seats[(self.leading + 1) % self.seats.len()].http
     }
 
-    /// The leader, as of the start.
+    /// Returns the process that was the leader at startup.
     pub(crate) fn leading(&self) -> &Process {
         &self.processes[self.leading]
     }
 
-    /// The resident memory of the largest member, in MiB.
+    /// Returns the resident memory of the largest server, in MiB.
     pub(crate) fn rss_mib(&self) -> Result<f64> {
         let all: Vec<u64> = self.processes.iter().map(Process::rss).collect::<Result<_>>()?;
         Ok(all.into_iter().max().unwrap_or(0) as f64 / f64::from(1 << 20))
     }
 }
 
-/// Believes who shows a certificate of the authority.
+/// Returns a TLS connector that trusts the CA.
 fn connector(authority: &Authority) -> Result<TlsConnector> {
     let mut roots = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(authority.certificates().as_bytes()) {

@@ -1,4 +1,4 @@
-//! How fast the core decides: `plan` + `place` + `apply`, on one core, without disk or network.
+//! Measures scheduler speed (`plan`, `place` and `apply`) on one core, without disk or network.
 
 use crate::report::{Row, Table};
 use cluster::plan;
@@ -13,10 +13,10 @@ use std::time::{Duration, Instant};
 const GIB: u64 = 1 << 30;
 const MIB: u64 = 1 << 20;
 
-/// How the apps of a world are constrained.
+/// The constraints that the apps have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mix {
-    /// Not at all: spread over nodes, as always.
+    /// No constraints; only the default spread across nodes.
     None,
     /// All spread over racks by `GROUP_BY`.
     Spread,
@@ -24,7 +24,7 @@ pub(crate) enum Mix {
     Mixed,
 }
 
-/// A cluster and its leader's agenda, driven without raft.
+/// Cluster state and the leader's work queue, driven without Raft.
 pub(crate) struct World {
     pub(crate) state: State,
     agenda: Agenda,
@@ -36,7 +36,7 @@ impl World {
     pub(crate) fn new(n_nodes: usize) -> Self {
         let mut world = Self { state: State::new(), agenda: Agenda::default(), index: 0 };
         world.apply(Command::Found { cluster: ClusterId(7) });
-        // All apps are put before any is planned for.
+        // All apps are submitted before any is planned.
         let settings = Settings { max_deployments: u32::MAX, min_live_ms: 0, ..Settings::default() };
         world.apply(Command::Configure { settings });
         for n in 0..n_nodes {
@@ -59,7 +59,7 @@ impl World {
         }
     }
 
-    /// Plans and applies until nothing is left to do; how many steps that were.
+    /// Plans and applies until no work is left. Returns the number of steps.
     pub(crate) fn settle(&mut self) -> usize {
         let mut n_steps = 0;
         let now = Moment(self.index);
@@ -73,11 +73,11 @@ impl World {
         n_steps
     }
 
-    /// Reports every instance that was placed as running.
+    /// Reports every placed instance as running.
     pub(crate) fn run_all(&mut self) {
         let nodes: Vec<_> = self.state.nodes().map(|it| it.id().clone()).collect();
         for node in nodes {
-            let record = self.state.node(&node).expect("it is there").clone();
+            let record = self.state.node(&node).expect("node exists").clone();
             let observations = self
                 .state
                 .instances_on(&record)
@@ -116,7 +116,7 @@ fn node(n: usize) -> NodeDescription {
     }
 }
 
-/// The `n`-th app of a world.
+/// Returns the `n`-th app.
 pub(crate) fn app(n: usize, instances: u32, mix: Mix) -> AppSpec {
     let constraint = |field: &str, operator, value: Option<&str>| {
         vec![Constraint { field: field.to_owned(), operator, value: value.map(str::to_owned) }]
@@ -138,7 +138,7 @@ pub(crate) fn app(n: usize, instances: u32, mix: Mix) -> AppSpec {
     spec
 }
 
-/// From an empty cluster to all instances placed; the cluster, and placements per second.
+/// Places all instances in an empty cluster. Returns the cluster and the placements per second.
 pub(crate) fn cold(n_nodes: usize, n_instances: usize, mix: Mix) -> (World, f64) {
     let mut world = World::new(n_nodes);
     let n_apps = n_instances / 100;
@@ -148,11 +148,11 @@ pub(crate) fn cold(n_nodes: usize, n_instances: usize, mix: Mix) -> (World, f64)
     let start = Instant::now();
     world.settle();
     let took = start.elapsed();
-    assert_eq!(world.state.n_instances(), n_apps * 100, "every instance has a place");
+    assert_eq!(world.state.n_instances(), n_apps * 100, "every instance is placed");
     (world, (n_apps * 100) as f64 / took.as_secs_f64())
 }
 
-/// One more instance each of some apps, in a settled cluster; the median of the times to decide and apply.
+/// Scales some apps up by one in a settled cluster. Returns the median time to plan and apply.
 fn one_more(world: &mut World, mix: Mix) -> Duration {
     let n_apps = world.state.n_apps();
     let mut times: Vec<Duration> = (0..200)
@@ -169,15 +169,15 @@ fn one_more(world: &mut World, mix: Mix) -> Duration {
     times[times.len() / 2]
 }
 
-/// Runs the whole.
+/// Runs this section.
 pub(crate) fn run(table: &mut Table) {
     for (mix, name) in
         [(Mix::None, "no constraint"), (Mix::Spread, "spread over racks"), (Mix::Mixed, "mixed constraints")]
     {
-        table.progress(&format!("placing 100 000 instances on 10 000 nodes, {name}"));
+        table.progress(&format!("placing 100,000 instances on 10,000 nodes, {name}"));
         let (_, rate) = cold(10_000, 100_000, mix);
         table.push(Row::at_least(
-            format!("placements, cold, {name}, 10 000 nodes, 100 000 instances"),
+            format!("placements, cold, {name}, 10,000 nodes, 100,000 instances"),
             rate,
             50_000.0,
             "/s",

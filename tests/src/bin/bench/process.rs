@@ -1,4 +1,4 @@
-//! Child processes that never outlive the bench, and where they write.
+//! Child processes that never outlive the benchmark, and their scratch directory.
 
 use anyhow::{Context as _, Result, bail};
 use std::fs::File;
@@ -7,16 +7,16 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// A running program; it is killed when this is dropped.
+/// A child process that is killed on drop.
 pub(crate) struct Process {
     child: Child,
     log: PathBuf,
 }
 
 impl Process {
-    /// Starts a program in a process group of its own, so that a Ctrl-C reaches the bench alone.
+    /// Starts a process in its own process group, so that Ctrl-C reaches only the benchmark.
     ///
-    /// Should the bench itself be killed, the kernel kills the program.
+    /// If the benchmark is killed, the kernel terminates the child.
     pub(crate) fn start(command: &[&str], envs: &[(&str, &str)], log: &Path) -> Result<Self> {
         let out = File::create(log).with_context(|| log.display().to_string())?;
         let child = Command::new("setpriv")
@@ -32,21 +32,20 @@ impl Process {
         Ok(Self { child, log: log.to_owned() })
     }
 
-    /// The process id.
     pub(crate) fn id(&self) -> u32 {
         self.child.id()
     }
 
-    /// Fails with the end of the program's log if it has ended.
+    /// Fails with the tail of the log if the process has exited.
     pub(crate) fn check(&mut self) -> Result<()> {
         let Some(status) = self.child.try_wait()? else { return Ok(()) };
         let log = std::fs::read_to_string(&self.log).unwrap_or_default();
         let lines: Vec<&str> = log.lines().rev().take(15).collect();
         let tail = lines.into_iter().rev().collect::<Vec<_>>().join("\n");
-        bail!("a program ended, {status}; its log {} ends with:\n{tail}", self.log.display())
+        bail!("child process exited ({status}); last lines of {}:\n{tail}", self.log.display())
     }
 
-    /// Whether it ended by itself before the time is over.
+    /// Returns whether the process exits within `limit`.
     pub(crate) fn ends_within(&mut self, limit: Duration) -> bool {
         let start = Instant::now();
         while start.elapsed() < limit {
@@ -58,7 +57,6 @@ impl Process {
         false
     }
 
-    /// Processor time that it has used, in seconds.
     pub(crate) fn cpu_seconds(&self) -> f64 {
         cpu_seconds(&self.id().to_string())
     }
@@ -68,12 +66,12 @@ impl Process {
         rss(&self.id().to_string())
     }
 
-    /// The most that its resident memory has been, in bytes, since [`Process::forget_peak`].
+    /// Returns the peak resident memory in bytes since [`Process::forget_peak`].
     pub(crate) fn peak(&self) -> Result<u64> {
         status(&self.id().to_string(), "VmHWM:")
     }
 
-    /// Lets the peak of its resident memory begin anew.
+    /// Resets the peak resident memory.
     pub(crate) fn forget_peak(&self) -> Result<()> {
         Ok(std::fs::write(format!("/proc/{}/clear_refs", self.id()), "5")?)
     }
@@ -86,12 +84,12 @@ impl Drop for Process {
     }
 }
 
-/// A process's resident memory in bytes; `self` is this one.
+/// Returns a process's resident memory in bytes. `process` is a pid or `self`.
 pub(crate) fn rss(process: &str) -> Result<u64> {
     status(process, "VmRSS:")
 }
 
-/// A number of KiB that the kernel tells of a process, in bytes.
+/// Reads a KiB field of `/proc/<pid>/status` and returns it in bytes.
 fn status(process: &str, field: &str) -> Result<u64> {
     let status = std::fs::read_to_string(format!("/proc/{process}/status"))?;
     let line = status.lines().find_map(|it| it.strip_prefix(field)).with_context(|| format!("no {field}"))?;
@@ -99,30 +97,30 @@ fn status(process: &str, field: &str) -> Result<u64> {
     Ok(kib * 1024)
 }
 
-/// Processor time that a process has used, in seconds; `self` is this one.
+/// Returns a process's CPU time in seconds. `process` is a pid or `self`.
 pub(crate) fn cpu_seconds(process: &str) -> f64 {
     let text = std::fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
-    // What follows the name, which is in parentheses; user and system time are the 14th and 15th field of the line.
+    // Skip the parenthesized name. User and system time are fields 14 and 15 of the line.
     let fields = text.rsplit(')').next().unwrap_or_default().split_whitespace().skip(11).take(2);
     // The kernel counts in hundredths of a second.
     fields.filter_map(|it| it.parse::<f64>().ok()).sum::<f64>() / 100.0
 }
 
-/// Processor time that this thread has used.
+/// Returns this thread's CPU time.
 pub(crate) fn cpu_time() -> Duration {
     let text = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
     Duration::from_nanos(text.split(' ').next().and_then(|it| it.parse().ok()).unwrap_or(0))
 }
 
-/// How many files this process may have open now; what it starts inherits that (proc(5), `/proc/pid/limits`).
+/// Returns the soft limit on open files, which child processes inherit.
 pub(crate) fn open_files_max() -> Result<u64> {
     let limits = std::fs::read_to_string("/proc/self/limits")?;
-    let line = limits.lines().find_map(|it| it.strip_prefix("Max open files")).context("no limit of open files")?;
+    let line = limits.lines().find_map(|it| it.strip_prefix("Max open files")).context("open file limit not found")?;
     let soft = line.split_whitespace().next().unwrap_or_default();
     Ok(if soft == "unlimited" { u64::MAX } else { soft.parse()? })
 }
 
-/// Runs a command to its end as root; through `sudo` where this is somebody else.
+/// Runs a command to completion as root, using `sudo` if needed.
 pub(crate) fn as_root(command: &[&str]) -> Result<()> {
     let output = root_command(command).stdin(Stdio::null()).output().with_context(|| command.join(" "))?;
     if !output.status.success() {
@@ -138,32 +136,32 @@ fn root_command(words: &[&str]) -> Command {
     command
 }
 
-/// The words of a command that runs as root.
+/// Prefixes a command with `sudo` unless the current user is root.
 pub(crate) fn root_words<'a>(words: &[&'a str]) -> Vec<&'a str> {
     let prefix = if id("-u") == "0" { None } else { Some("sudo") };
     prefix.into_iter().chain(words.iter().copied()).collect()
 }
 
-/// What `id` prints: `-u` for the user, `-g` for the group.
+/// Returns the output of `id`: `-u` for the user, `-g` for the group.
 pub(crate) fn id(flag: &str) -> String {
     said(&["id", flag]).unwrap_or_default()
 }
 
-/// The first line that a command prints, if it can be run.
+/// Returns the first line of a command's output, if it succeeds.
 pub(crate) fn said(command: &[&str]) -> Option<String> {
     let output = Command::new(command[0]).args(&command[1..]).stdin(Stdio::null()).output().ok()?;
     let text = String::from_utf8_lossy(&output.stdout);
     output.status.success().then(|| text.lines().next().unwrap_or_default().trim().to_owned())
 }
 
-/// A directory on the real disk for what the bench starts; emptied before and after.
+/// A scratch directory on the real disk, cleaned before and after a run.
 pub(crate) struct Scratch {
     path: PathBuf,
     _lock: File,
 }
 
 impl Scratch {
-    /// Takes the directory beside the built programs; refuses a second bench.
+    /// Locks the scratch directory in the target directory. Fails if another benchmark is running.
     pub(crate) fn take() -> Result<Self> {
         let path = programs()?.parent().context("no target directory")?.join("bench");
         std::fs::create_dir_all(&path)?;
@@ -172,12 +170,11 @@ impl Scratch {
         Ok(Self { path, _lock: lock })
     }
 
-    /// A file in it.
     pub(crate) fn file(&self, name: &str) -> PathBuf {
         self.path.join(name)
     }
 
-    /// A directory in it, new and empty.
+    /// Creates an empty subdirectory.
     pub(crate) fn fresh(&self, name: &str) -> Result<PathBuf> {
         let path = self.path.join(name);
         remove(&path)?;
@@ -187,7 +184,7 @@ impl Scratch {
 }
 
 impl Drop for Scratch {
-    /// Logs stay, for who wants to know why a run failed.
+    /// Keeps the logs for debugging failed runs.
     fn drop(&mut self) {
         for entry in std::fs::read_dir(&self.path).into_iter().flatten().flatten() {
             if entry.path().is_dir() {
@@ -197,7 +194,7 @@ impl Drop for Scratch {
     }
 }
 
-/// Removes a directory, if it is there.
+/// Removes a directory if it exists.
 pub(crate) fn remove(path: &Path) -> Result<()> {
     match std::fs::remove_dir_all(path) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
@@ -207,21 +204,21 @@ pub(crate) fn remove(path: &Path) -> Result<()> {
     }
 }
 
-/// Where the built programs are: beside the bench itself.
+/// Returns the directory of the built binaries.
 pub(crate) fn programs() -> Result<PathBuf> {
     Ok(std::env::current_exe()?.parent().context("no directory")?.to_owned())
 }
 
-/// The control plane's program.
+/// Returns the path of the `ekiden` binary.
 pub(crate) fn ekiden() -> Result<String> {
     let path = programs()?.join("ekiden");
     if !path.exists() {
         bail!("{} is not built: cargo build --release -p ekiden", path.display());
     }
-    path.into_os_string().into_string().ok().context("a path in UTF-8")
+    path.into_os_string().into_string().ok().context("path is not UTF-8")
 }
 
-/// Ports that nobody listens on at the moment.
+/// Returns ports that are currently unused.
 pub(crate) fn free_ports<const N: usize>() -> Result<[u16; N]> {
     let mut taken = Vec::new();
     let mut ports = [0; N];

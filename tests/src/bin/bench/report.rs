@@ -1,9 +1,9 @@
-//! The figures of a run, as a table for people and as `docs/benchmarks.md`.
+//! Formats benchmark results for the terminal and for `docs/benchmarks.md`.
 
 use std::fmt::Write as _;
 use std::path::Path;
 
-/// One measured figure, and what it is held against.
+/// A measurement and its optional target.
 pub(crate) struct Row {
     what: String,
     value: f64,
@@ -18,17 +18,15 @@ enum Bound {
 }
 
 impl Row {
-    /// A figure that shall not be lower.
     pub(crate) fn at_least(what: impl Into<String>, value: f64, bound: f64, unit: &'static str) -> Self {
         Self { what: what.into(), value, unit, bound: Some((Bound::AtLeast, bound)) }
     }
 
-    /// A figure that shall not be higher.
     pub(crate) fn at_most(what: impl Into<String>, value: f64, bound: f64, unit: &'static str) -> Self {
         Self { what: what.into(), value, unit, bound: Some((Bound::AtMost, bound)) }
     }
 
-    /// A figure for orientation.
+    /// A measurement without a target.
     pub(crate) fn plain(what: impl Into<String>, value: f64, unit: &'static str) -> Self {
         Self { what: what.into(), value, unit, bound: None }
     }
@@ -37,17 +35,17 @@ impl Row {
         let (bound, verdict) = match self.bound {
             None => (String::new(), ""),
             Some((Bound::AtLeast, it)) => {
-                (format!("≥ {}", figure(it)), if self.value >= it { "held" } else { "**missed**" })
+                (format!("≥ {}", figure(it)), if self.value >= it { "met" } else { "**missed**" })
             }
             Some((Bound::AtMost, it)) => {
-                (format!("≤ {}", figure(it)), if self.value <= it { "held" } else { "**missed**" })
+                (format!("≤ {}", figure(it)), if self.value <= it { "met" } else { "**missed**" })
             }
         };
         [self.what.clone(), format!("{} {}", figure(self.value), self.unit), bound, verdict.to_owned()]
     }
 }
 
-/// A number with as many digits as it is worth.
+/// Formats a number with a precision that suits its magnitude.
 pub(crate) fn figure(value: f64) -> String {
     match value {
         v if v >= 100.0 => format!("{v:.0}"),
@@ -56,7 +54,6 @@ pub(crate) fn figure(value: f64) -> String {
     }
 }
 
-/// All that one section measured.
 struct Section {
     title: String,
     how: String,
@@ -64,21 +61,21 @@ struct Section {
     raw: String,
 }
 
-/// All figures of a run, in the order in which they were measured.
+/// All results of a run, in measurement order.
 #[derive(Default)]
 pub(crate) struct Table {
     sections: Vec<Section>,
 }
 
 impl Table {
-    /// Begins a section.
+    /// Starts a section.
     pub(crate) fn section(&mut self, title: &str) {
         eprintln!("== {title}");
         let title = title.to_owned();
         self.sections.push(Section { title, how: String::new(), rows: Vec::new(), raw: String::new() });
     }
 
-    /// Says how the present section is measured: Markdown, one sentence per line.
+    /// Describes the current section's method, in Markdown.
     pub(crate) fn how(&mut self, text: &str) {
         if let Some(section) = self.sections.last_mut() {
             section.how.push_str(text.trim());
@@ -86,13 +83,13 @@ impl Table {
         }
     }
 
-    /// Says what is being measured.
-    #[expect(clippy::unused_self, reason = "the table is who talks to the person that waits")]
+    /// Prints a progress message.
+    #[expect(clippy::unused_self, reason = "all terminal output goes through the table")]
     pub(crate) fn progress(&self, what: &str) {
         eprintln!("   {what} …");
     }
 
-    /// Adds a figure to the present section, and prints it.
+    /// Adds a row to the current section and prints it.
     pub(crate) fn push(&mut self, row: Row) {
         let [what, value, bound, verdict] = row.cells();
         eprintln!("   {what}: {value}  {bound}  {verdict}");
@@ -101,7 +98,7 @@ impl Table {
         }
     }
 
-    /// Adds a table of what was measured on either side to the present section.
+    /// Adds a table of raw measurements to the current section.
     pub(crate) fn raw(&mut self, caption: &str, heads: &[&str], lines: &[Vec<String>]) {
         let Some(section) = self.sections.last_mut() else { return };
         let _ = writeln!(section.raw, "\n{caption}:\n\n| {} |\n|{}", heads.join(" | "), "---|".repeat(heads.len()));
@@ -110,17 +107,17 @@ impl Table {
         }
     }
 
-    /// The sections in Markdown, each with its title. `when` says when they were measured.
+    /// Returns each section's title and Markdown. `when` is the time of measurement.
     fn markdown(&self, when: &str) -> Vec<(&str, String)> {
         self.sections.iter().map(|it| (it.title.as_str(), it.markdown(when))).collect()
     }
 
-    /// What goes to standard output: the figures alone.
+    /// Returns only the result tables, for stdout.
     pub(crate) fn summary(&self) -> String {
         self.sections.iter().fold(String::new(), |text, it| format!("{text}## {}\n\n{}\n", it.title, it.figures()))
     }
 
-    /// Writes the document: `head`, then all of `order` that was measured now, or else stands there already.
+    /// Writes `head` and then the sections in `order`. Sections that were not rerun are copied from the existing file.
     pub(crate) fn write(&self, path: &Path, head: &str, when: &str, order: &[&str]) -> std::io::Result<()> {
         let before = std::fs::read_to_string(path).unwrap_or_default();
         let measured = self.markdown(when);
@@ -143,7 +140,7 @@ impl Section {
     }
 
     fn figures(&self) -> String {
-        let mut text = "| what | measured | bound | |\n|---|---|---|---|\n".to_owned();
+        let mut text = "| measurement | result | target | |\n|---|---|---|---|\n".to_owned();
         for row in &self.rows {
             let _ = writeln!(text, "| {} |", row.cells().join(" | "));
         }
@@ -151,7 +148,7 @@ impl Section {
     }
 }
 
-/// The section of that title in an earlier document, with its title.
+/// Returns the section with this title from an existing document, including its heading.
 fn kept(document: &str, title: &str) -> Option<String> {
     let start = document.find(&format!("## {title}\n"))?;
     let rest = &document[start..];

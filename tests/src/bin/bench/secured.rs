@@ -1,4 +1,4 @@
-//! What it costs that the API speaks TLS and knows who asks.
+//! Measures the overhead of TLS and authentication on the API.
 
 use crate::Scale;
 use crate::commands::{Patcher, Sample, create};
@@ -12,28 +12,25 @@ use anyhow::{Context as _, Result, bail};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
-pub(crate) const TITLE: &str = "Secured: the same with TLS and users";
+pub(crate) const TITLE: &str = "TLS and authentication overhead";
 
-const HOW: &str = "\
-Two clusters of three members on loopback, measured in turns: *open*, whose API is asked in the clear \
-by everybody, and *secured*, whose API speaks TLS 1.3, wants a token, and writes down who changed what.
-*Commands* are those of the section about commands; the clients' own work for TLS is on the same two cores.
-*POST to running*: from sending `POST /v2/apps` for one container to `tasksRunning`, asked every 10 ms, \
-by an agent on a Docker engine of the bench's own.
-Between members and agents there is TLS in both.
-A ratio is the median of the ratios of the rounds, and more is better.
-";
+const HOW: &str = "Two three-server clusters on loopback are measured alternately. The *open* cluster serves plain HTTP \
+         without authentication. The *secured* cluster uses TLS 1.3, requires a token and writes an audit \
+         log.\n*Writes* are those of the write benchmark. The clients' TLS work runs on the same two cores.\n*POST \
+         to running* is the time from `POST /v2/apps` for one container until `tasksRunning` is 1, polled every 10 \
+         ms, with an agent on a private Docker daemon. Both clusters use TLS between servers and agents.\nEach ratio \
+         is the median of the per-round ratios; higher is better.";
 
 const CLIENTS: [usize; 3] = [1, 16, 64];
-/// Containers that are started at each cluster in each round.
+/// Containers started per cluster and round.
 const N_STARTED: usize = 5;
 const APP: &str = "/bench/started";
 
-/// Runs the whole.
+/// Runs this section.
 pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> Result<()> {
     table.section(TITLE);
     table.how(HOW);
-    table.progress("starting a Docker engine of the bench's own, and twice three members");
+    table.progress("starting a private Docker daemon and two three-server clusters");
     let engine = Engine::start(scratch).await?;
     let open = Members::start(scratch).await?;
     let (secured, door) = Members::secured(scratch).await?;
@@ -52,17 +49,17 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
                     patchers.push(Patcher::connect(door, n, round).await?);
                 }
                 let sample = Sample::take(patchers, &members.processes, scale.load).await?;
-                table.progress(&format!("{n_clients} clients, {who}: {:.0} commands/s", sample.seen.rate));
+                table.progress(&format!("{n_clients} clients, {who}: {:.0} writes/s", sample.seen.rate));
                 seen.push(sample);
             }
         }
     }
     let mut agents = Vec::new();
     for (who, door, members) in &both {
-        // Or the agent would start what the commands have asked for.
+        // Otherwise the agent would launch the write benchmark's apps.
         let (status, answer) = http::ask(door.clone(), "DELETE", "/v2/groups//bench?force=true", "").await?;
         if status != 200 {
-            bail!("the apps are not removed, {status}: {answer}");
+            bail!("removing the apps failed with {status}: {answer}");
         }
         agents.push(members.agent(scratch, who)?);
         until(door, "/v3/nodes", |it| it["nodes"].as_array().is_some_and(|it| !it.is_empty())).await?;
@@ -88,7 +85,7 @@ fn judge(table: &mut Table, commands: &[[Vec<Sample>; 2]], starts: &[Vec<f64>; 2
     let mut lines = Vec::new();
     for (n_clients, [open, secured]) in CLIENTS.into_iter().zip(commands) {
         let ratio = median(secured.iter().zip(open).map(|(ours, other)| ours.seen.rate / other.seen.rate));
-        let what = format!("commands/s at {n_clients} clients, with TLS and users over without");
+        let what = format!("writes/s at {n_clients} clients, secured / open");
         table.push(Row::at_least(what, ratio, 0.9, "×"));
         for (who, rounds) in [("open", open), ("secured", secured)] {
             let of = |of: fn(&Sample) -> f64| figure(median(rounds.iter().map(of)));
@@ -98,12 +95,12 @@ fn judge(table: &mut Table, commands: &[[Vec<Sample>; 2]], starts: &[Vec<f64>; 2
     }
     let [open, secured] = starts;
     let ratio = median(open.iter().zip(secured).map(|(open, secured)| open / secured));
-    table.push(Row::at_least("speed from POST to running, with TLS and users over without", ratio, 0.9, "×"));
-    let heads = ["clients", "who", "commands/s", "members' processor µs", "client's"];
-    table.raw("Medians of the rounds, processor time per command", &heads, &lines);
+    table.push(Row::at_least("speed from POST to running, secured / open", ratio, 0.9, "×"));
+    let heads = ["clients", "cluster", "writes/s", "server CPU µs", "client CPU µs"];
+    table.raw("Medians over all rounds, with CPU time per write", &heads, &lines);
 }
 
-/// Starts one container; returns the seconds until it runs.
+/// Starts one container and returns the seconds until it runs.
 async fn start(door: &Door) -> Result<f64> {
     let app = json!({
         "id": APP, "instances": 1, "cpus": 0.01, "mem": 32,
@@ -113,31 +110,31 @@ async fn start(door: &Door) -> Result<f64> {
     let begun = Instant::now();
     let (status, answer) = http::ask(door.clone(), "POST", "/v2/apps", &app.to_string()).await?;
     if status != 201 {
-        bail!("the app is refused, {status}: {answer}");
+        bail!("app was rejected with {status}: {answer}");
     }
     until(door, &format!("/v2/apps/{APP}"), |it| it["app"]["tasksRunning"] == 1).await?;
     let took = begun.elapsed().as_secs_f64();
     let (status, answer) = http::ask(door.clone(), "DELETE", &format!("/v2/apps/{APP}?force=true"), "").await?;
     if status != 200 {
-        bail!("the app is not removed, {status}: {answer}");
+        bail!("removing the app failed with {status}: {answer}");
     }
     until(door, "/v2/deployments", |it| it.as_array().is_some_and(Vec::is_empty)).await?;
     Ok(took)
 }
 
-/// Asks until it is so.
+/// Polls `path` until `is_so` accepts the response.
 async fn until(door: &Door, path: &str, is_so: impl Fn(&Value) -> bool) -> Result<()> {
     let mut connection = Connection::open(door.clone()).await?;
     let request = door.request("GET", path, "");
     let begun = Instant::now();
     loop {
         let answer = connection.exchange(&request).await?;
-        let answer: Value = serde_json::from_slice(answer.body).context("no JSON")?;
+        let answer: Value = serde_json::from_slice(answer.body).context("response is not JSON")?;
         if is_so(&answer) {
             return Ok(());
         }
         if begun.elapsed() > Duration::from_mins(1) {
-            bail!("GET {path} says after a minute: {answer}");
+            bail!("timed out after a minute; GET {path} returned: {answer}");
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
     }

@@ -1,15 +1,15 @@
-//! What a user sees of tasks, and of those that are killed.
+//! Tests of listing and killing tasks.
 
 use crate::fake::wire::*;
 use crate::fake::{Fake, check, check_started};
 use serde_json::json;
 
 #[tokio::test]
-async fn task_list_has_short_ids_unless_asked_for_long_ones() {
+async fn task_list_shortens_ids_unless_wide() {
     let mut staging = task(2);
     staging["state"] = json!("TASK_STAGING");
     staging.as_object_mut().unwrap().remove("healthCheckResults");
-    // On a laptop all nodes have one address.
+    // In a dev cluster all nodes share one address.
     (staging["host"], staging["slaveId"]) = (json!("127.0.0.1"), json!("vm-2"));
     let tasks = json!({ "tasks": [task(1), staging] });
     let fake = Fake::new().on("GET /v2/tasks", 200, &tasks).on("GET /v2/apps/demo/web/tasks", 200, &tasks);
@@ -35,7 +35,7 @@ demo_web.12345678-9abc-8000-8000-00000c000002  /demo/web  vm-2  31002  Staging  
 }
 
 #[tokio::test]
-async fn kills_name_their_victims() {
+async fn kill_prints_killed_task_ids() {
     let fake = Fake::new()
         .on("GET /v2/tasks", 200, json!({ "tasks": [task(1), task(2)] }))
         .on("POST /v2/tasks/delete", 200, json!({ "tasks": [task(1)] }))
