@@ -1,59 +1,58 @@
-//! Which member an agent dials next.
+//! Chooses the server that an agent dials next.
 //!
-//! It asks one member after the other until one leads. A member that does not lead says who does; if that one cannot
-//! be reached from here, the member that named it is asked to pass the session on: to reach any member is enough.
-//! Who has just fallen silent is not dialled to find that out once more: a node may not be silent for long.
+//! The agent tries servers in turn until it finds the leader. A follower redirects it to the leader. If the leader is
+//! unreachable, the agent asks that follower to relay the session, so reaching any server is enough. A server that just
+//! timed out is skipped, because the agent must reconnect before its heartbeat timeout.
 //!
-//! Who the members are the cluster says, whenever it changes. Whom the operator has named is asked when none of them answers.
+//! The cluster sends the server list whenever it changes. The configured addresses are the fallback.
 
 use model::protocol::Pace;
 use std::collections::BTreeSet;
 
-/// The pause after a first failed attempt, milliseconds; doubles up to the pace's longest.
+/// Delay after the first failed attempt. Doubles up to the maximum in `Pace`.
 const AGAIN_MS: u64 = 100;
 
-/// The pause after a refusal, which only an operator can end, milliseconds. Less than a leader waits for a life that may
-/// come back ([`cluster::liveness::claims`]): of two that were refused for being copies, the one that was there comes first.
+/// Delay after a rejection, which only an operator can fix. It is shorter than the time the leader waits for a previous
+/// agent process to reconnect ([`cluster::liveness::claims`]), so the original wins when two agents were rejected as clones.
 const AFTER_REFUSAL_MS: u64 = 2_000;
 
-/// A session of this length says that what went wrong before is over, milliseconds.
+/// A session that lasts this long resets the failure count.
 pub const GOOD_FOR_MS: u64 = 2_000;
 
-/// An agent whose session another member passes on looks so often whether it can reach the leader itself, milliseconds.
+/// How often a relayed agent checks whether it can reach the leader directly.
 pub const DETOUR_MS: u64 = 60_000;
 
-/// Chooses whom to dial.
+/// Chooses the server to dial.
 #[derive(Clone, Debug)]
 pub struct Dialer {
-    /// By the operator.
+    /// Addresses configured by the operator.
     named: Vec<String>,
-    /// All that may be members.
+    /// All candidate servers.
     servers: Vec<Server>,
     turn: usize,
-    /// Who comes next, out of turn.
+    /// Overrides the round-robin order for the next attempt.
     next: Option<Call>,
-    /// Who was not there just now: nothing came any more over their lines, or they could not be reached. Until they
-    /// answer, or another line stands.
+    /// Servers that just timed out or were unreachable. An entry is cleared when the server responds or another session
+    /// is established.
     silent: BTreeSet<String>,
-    /// The last one who was asked answered, and led to no leader: what is left of the pause until the next one that
-    /// answers is asked, milliseconds.
+    /// The delay still owed after a server responded without leading to the leader, in milliseconds.
     pause_left_ms: Option<u64>,
-    /// Sessions in a row that the agent gave up at once.
+    /// Consecutive sessions that the agent abandoned immediately.
     n_spurned: u32,
     failures: u32,
     pace: Pace,
     random: u64,
 }
 
-/// Who may be a member.
+/// A candidate server.
 #[derive(Clone, Debug)]
 struct Server {
     address: String,
-    /// As far as is known.
+    /// Whether it is in the last known server list.
     is_member: bool,
-    /// It has just fallen silent, or is none and did not answer: it is left out when its turn comes, once.
+    /// Skip its next turn: it just timed out, or it is not a member and did not respond.
     rests: bool,
-    /// Nothing came from it the last time.
+    /// It did not respond to the last attempt.
     was_away: bool,
 }
 
@@ -63,44 +62,44 @@ impl Server {
     }
 }
 
-/// One attempt.
+/// A connection attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Call {
-    /// Whom to dial, `host:port`.
+    /// The address to dial, as `host:port`.
     pub server: String,
-    /// The leader that cannot be reached from here: this one is asked to pass the session on to whoever leads.
+    /// The unreachable leader. If set, `server` is asked to relay the session to the current leader.
     pub instead_of: Option<String>,
-    /// Who said that this one leads.
+    /// The server that redirected the agent here.
     named_by: Option<String>,
 }
 
 impl Call {
-    /// The one who was dialled leads itself, perhaps since this very moment: the line is no detour, whatever was asked for.
+    /// Records that the dialed server is the leader, so the session is direct even if a relay was requested.
     pub fn met_leader(&mut self) {
         self.instead_of = None;
     }
 }
 
-/// How an attempt ended.
+/// The outcome of a connection attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ended {
-    /// It took the agent in, and the session ended later, perhaps with the name of the next leader.
+    /// The session was established and later closed, possibly with the next leader's address.
     Served(Option<String>),
-    /// It took the agent in, and later nothing came over the line any more.
+    /// The session was established and later timed out.
     Silent,
-    /// It took the agent in, and the agent would not go on with it.
+    /// The session was established and the agent abandoned it.
     GivenUp,
-    /// It could not be reached, or did not answer.
+    /// The server was unreachable or did not respond.
     Unreachable,
-    /// It does not lead; this one does, if it knows.
+    /// The server is not the leader. Contains the leader's address, if known.
     Elsewhere(Option<String>),
-    /// It will not have this agent.
+    /// The server rejected the agent.
     Refused,
 }
 
 impl Dialer {
-    /// One for these members, of which there is at least one. `seed` differs from agent to agent: agents of one
-    /// machine room do not dial in step.
+    /// Creates a dialer. `servers` must not be empty. Use a different `seed` for each agent so that they do not dial in
+    /// lockstep.
     pub fn new(servers: Vec<String>, seed: u64) -> Self {
         let all = servers.iter().map(|it| Server::new(it, true)).collect();
         let (named, pace) = (servers, Pace::UNTOLD);
@@ -120,7 +119,7 @@ impl Dialer {
         it
     }
 
-    /// Takes note of where the members are, as the cluster says; without any it says nothing.
+    /// Updates the server list from the cluster. An empty list is ignored.
     pub fn know(&mut self, members: &[String]) {
         if members.is_empty() {
             return;
@@ -134,27 +133,27 @@ impl Dialer {
         self.servers = all.map(server).collect();
     }
 
-    /// How many may be members.
+    /// Returns the number of candidate servers.
     pub fn n_servers(&self) -> usize {
         self.servers.len()
     }
 
-    /// Takes the cluster's pace over.
+    /// Adopts the cluster's timing settings.
     pub fn keep_pace(&mut self, pace: Pace) {
         self.pace = pace;
     }
 
-    /// The pace to keep.
+    /// Returns the timing settings.
     pub const fn pace(&self) -> Pace {
         self.pace
     }
 
-    /// How many attempts in a row led nowhere.
+    /// Returns the number of consecutive failed attempts.
     pub const fn failures(&self) -> u32 {
         self.failures
     }
 
-    /// Whom to dial now.
+    /// Returns the next attempt to make.
     pub fn call(&mut self) -> Call {
         self.next.take().unwrap_or_else(|| {
             loop {
@@ -167,7 +166,7 @@ impl Dialer {
         })
     }
 
-    /// Takes note of how an attempt ended, `took_ms` after it began; returns the pause before the next one, milliseconds.
+    /// Records the outcome of an attempt that took `took_ms`. Returns the delay before the next one in milliseconds.
     pub fn ended(&mut self, call: &Call, ended: Ended, took_ms: u64) -> u64 {
         let pause_left_ms = self.pause_left_ms.take();
         let is_away = matches!(ended, Ended::Silent | Ended::Unreachable);
@@ -181,7 +180,7 @@ impl Dialer {
             }
             Ended::GivenUp => {
                 let n_spurned = if took_ms <= GOOD_FOR_MS { self.n_spurned.saturating_add(1) } else { 0 };
-                // One may be a leader that is deposed. More are a control plane that only an operator can mend.
+                // One abandoned session may be a deposed leader. More indicate a problem that needs an operator.
                 let ended = if n_spurned > 1 { Ended::Refused } else { Ended::Served(None) };
                 let pause_ms = self.ended(call, ended, took_ms);
                 self.n_spurned = n_spurned;
@@ -189,11 +188,10 @@ impl Dialer {
             }
             Ended::Silent => {
                 self.begin_anew();
-                // The leader that it stood in for may be there again, and one that stands in for others be worse off than
-                // this agent.
+                // The leader may be reachable again, and the relay's connectivity may be worse than the agent's.
                 let stood_in_for = call.instead_of.clone();
                 self.next = stood_in_for.map(|server| Call { server, instead_of: None, named_by: None });
-                // With the only one there is it is tried again.
+                // Never skip the only server.
                 if self.servers.len() > 1 {
                     self.servers.iter_mut().filter(|it| it.address == call.server).for_each(|it| it.rests = true);
                     self.silent.insert(call.server.clone());
@@ -213,12 +211,12 @@ impl Dialer {
                     self.next = Some(Call { server: follower.clone(), instead_of, named_by: None });
                     return 0;
                 }
-                // One pause is enough between two who answer, and to wait in vain is a part of it.
+                // One delay between two responding servers is enough, and time spent on a timeout counts toward it.
                 if let Some(left_ms) = pause_left_ms {
                     return left_ms.saturating_sub(took_ms);
                 }
             }
-            // It was named by one who was told so, and names another: they do not know yet. Or it cannot pass on.
+            // A second redirect means that the servers disagree on the leader. Or the server cannot relay.
             Ended::Elsewhere(Some(leader)) if call.named_by.is_some() || call.instead_of.as_ref() == Some(&leader) => {}
             Ended::Elsewhere(Some(leader)) if self.silent.remove(&leader) => {
                 self.next = Some(Call { server: call.server.clone(), instead_of: Some(leader), named_by: None });
@@ -236,7 +234,7 @@ impl Dialer {
         if is_away {
             return pause;
         }
-        // What the operator has named may be another name of one who is away.
+        // A configured address may be an alias of an unavailable server.
         let put_off = if self.next_in_turn().is_some_and(|it| it.was_away || !it.is_member) { pause } else { 0 };
         self.pause_left_ms = Some(put_off);
         pause - put_off
@@ -246,19 +244,19 @@ impl Dialer {
         self.servers.iter().cycle().skip(self.turn + 1).take(self.servers.len()).find(|it| !it.rests)
     }
 
-    /// A line has stood, for who knows how long: how members were before says nothing any more.
+    /// Resets the failure history, which is stale after a session of unknown length.
     fn begin_anew(&mut self) {
         (self.failures, self.n_spurned) = (0, 0);
         self.silent.clear();
         self.servers.iter_mut().for_each(|it| it.rests = !it.is_member);
     }
 
-    /// Half of it and more.
+    /// Returns a random duration between `ms / 2` and `ms`.
     fn some_of(&mut self, ms: u64) -> u64 {
         ms - self.roll(ms / 2 + 1)
     }
 
-    /// A number below `n`, or 0.
+    /// Returns a random number below `n`, or 0 if `n` is 0.
     fn roll(&mut self, n: u64) -> u64 {
         // xorshift64 (G. Marsaglia, 2003).
         self.random ^= self.random << 13;
@@ -277,8 +275,8 @@ mod tests {
         Dialer::new(["a", "b", "c"].map(str::to_owned).to_vec(), 7)
     }
 
-    /// Dials where only some members are reached, `leader` leads and a follower passes on to it; returns the calls
-    /// until a session, and how long they took.
+    /// Dials until a session is established, with only the servers in `reached` reachable. Returns the attempts and
+    /// their total duration.
     fn find(dialer: &mut Dialer, reached: &[&str], leader: &str) -> (Vec<Call>, u64) {
         let (mut calls, mut took_ms) = (Vec::new(), 0);
         while calls.len() < 20 {
@@ -297,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_reaches_any_member_finds_the_leader_in_time() {
+    fn finds_leader_in_time_through_any_server() {
         for loss_after_ms in [2_000, 5_000, 10_000, 60_000] {
             for (seed, leader) in (0..50).zip(["a", "b", "c"].iter().cycle()) {
                 for reached in [&["a", "b", "c"][..], &["a", "b"], &["b", "c"], &["a", "c"], &["a"], &["b"], &["c"]] {
@@ -317,17 +315,17 @@ mod tests {
     }
 
     #[test]
-    fn who_has_just_fallen_silent_is_not_waited_for_again() {
+    fn skips_server_that_just_timed_out() {
         for (seed, leader) in (0..50).zip(["a", "b", "c"].iter().cycle()) {
             for other in ["a", "b", "c"].iter().filter(|it| *it != leader) {
                 let mut dialer = Dialer::new(["a", "b", "c"].map(str::to_owned).to_vec(), seed);
                 let (calls, _) = find(&mut dialer, &["a", "b", "c"], leader);
-                assert_eq!(dialer.ended(calls.last().expect("one that led somewhere"), Ended::Silent, 0), 0);
+                assert_eq!(dialer.ended(calls.last().expect("a successful attempt"), Ended::Silent, 0), 0);
                 let (calls, took_ms) = find(&mut dialer, &[other], leader);
-                assert!(took_ms <= dialer.pace().connect_ms + AGAIN_MS, "{took_ms} ms for one that is away: {calls:?}");
-                let last = calls.last().expect("one that led somewhere");
+                assert!(took_ms <= dialer.pace().connect_ms + AGAIN_MS, "{took_ms} ms spent on an unavailable server: {calls:?}");
+                let last = calls.last().expect("a successful attempt");
                 assert_eq!(last.instead_of.as_deref(), Some(*leader), "{calls:?}");
-                // It can be reached again.
+                // The leader is reachable again.
                 dialer.ended(last, Ended::Served(last.instead_of.clone()), 0);
                 let call = dialer.call();
                 assert_eq!((call.server.as_str(), call.instead_of), (*leader, None));
@@ -336,29 +334,29 @@ mod tests {
     }
 
     #[test]
-    fn who_was_passed_on_and_hears_nothing_more_tries_the_leader_before_all_others() {
+    fn tries_leader_first_after_relay_times_out() {
         let mut dialer = dialer();
         let (calls, _) = find(&mut dialer, &["b"], "a");
-        let relayed = calls.last().expect("one that led somewhere");
+        let relayed = calls.last().expect("a successful attempt");
         assert_eq!((&*relayed.server, relayed.instead_of.as_deref()), ("b", Some("a")));
         assert_eq!(dialer.ended(relayed, Ended::Silent, 0), 0);
         let (calls, took_ms) = find(&mut dialer.clone(), &["a"], "a");
         assert_eq!((calls.len(), took_ms), (1, 0), "{calls:?}");
-        // It is still away: that was asked once.
+        // The leader is still down, and is tried only once.
         let (calls, took_ms) = find(&mut dialer, &["c"], "a");
         assert!(took_ms <= dialer.pace().connect_ms + AGAIN_MS, "{took_ms} ms: {calls:?}");
         assert_eq!(calls.last().map(|it| (&*it.server, it.instead_of.as_deref())), Some(("c", Some("a"))));
     }
 
     #[test]
-    fn the_successor_of_a_dead_leader_is_found_soon_and_without_a_detour() {
+    fn finds_new_leader_quickly_without_relay() {
         let pace = Pace::of(4_000);
         for (seed, elected_ms) in (0..).zip((0..8_000).step_by(7)) {
             let mut dialer = Dialer::new(["a", "b", "c"].map(str::to_owned).to_vec(), seed);
             dialer.keep_pace(pace);
-            // The successor was away when the line to the leader began, long ago.
+            // The successor was down when the session with the old leader began.
             let (calls, _) = find(&mut dialer, &["a", "c"], "a");
-            let mut now_ms = dialer.ended(calls.last().expect("one that led somewhere"), Ended::Silent, 0);
+            let mut now_ms = dialer.ended(calls.last().expect("a successful attempt"), Ended::Silent, 0);
             loop {
                 let call = dialer.call();
                 assert_eq!(call.instead_of, None, "seed {seed}");
@@ -376,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn so_it_is_after_a_vain_detour_and_where_members_have_other_names_too() {
+    fn finds_new_leader_after_failed_relay_and_with_aliases() {
         let (pace, members) = (Pace::of(4_000), ["b", "a", "c"].map(str::to_owned));
         for (seed, elected_ms) in (0..).zip((0..8_000).step_by(7)) {
             let named = if seed % 2 == 0 { ["a", "b", "c"] } else { ["a.example", "b.example", "c.example"] };
@@ -384,7 +382,7 @@ mod tests {
             dialer.keep_pace(pace);
             dialer.know(&["a", "b", "c"].map(str::to_owned));
             let (calls, _) = find(&mut dialer, &["a", "b", "c"], "a");
-            dialer.ended(calls.last().expect("one that led somewhere"), Ended::Silent, 60_000);
+            dialer.ended(calls.last().expect("a successful attempt"), Ended::Silent, 60_000);
             dialer.know(&members);
             let follower = dialer.call();
             let mut now_ms = dialer.ended(&follower, Ended::Elsewhere(Some("a".to_owned())), 0);
@@ -402,7 +400,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_refuses_connections_at_once_saves_the_others_no_pause() {
+    fn refused_connection_does_not_skip_backoff() {
         let mut dialer = dialer();
         let (mut n_asked, mut now_ms) = (0, 0);
         while n_asked < 100 {
@@ -415,16 +413,16 @@ mod tests {
     }
 
     #[test]
-    fn who_was_to_pass_a_session_on_and_leads_itself_stands_in_for_nobody() {
+    fn session_is_direct_when_relay_becomes_leader() {
         let mut dialer = dialer();
-        let mut call = find(&mut dialer, &["b"], "a").0.pop().expect("one that led somewhere");
+        let mut call = find(&mut dialer, &["b"], "a").0.pop().expect("a successful attempt");
         call.met_leader();
         dialer.ended(&call, Ended::Silent, 60_000);
-        assert_eq!(dialer.next, None, "the leader before is not the first to be asked");
+        assert_eq!(dialer.next, None, "the previous leader must not be tried first");
     }
 
     #[test]
-    fn who_gives_up_one_session_after_the_other_comes_again_as_seldom_as_one_who_is_refused() {
+    fn repeatedly_abandoned_sessions_back_off_like_rejections() {
         let mut dialer = dialer();
         let mut waits_long = |ended, took_ms| {
             let call = dialer.call();
@@ -434,35 +432,35 @@ mod tests {
         assert!(!waits_long(Ended::Elsewhere(Some("a".to_owned())), 1));
         assert!(waits_long(Ended::GivenUp, 10));
         assert!(waits_long(Ended::GivenUp, 10));
-        assert!(!waits_long(Ended::GivenUp, GOOD_FOR_MS + 1), "that one was good for a while");
+        assert!(!waits_long(Ended::GivenUp, GOOD_FOR_MS + 1), "that session was stable");
         assert!(!waits_long(Ended::GivenUp, 10));
         assert!(!waits_long(Ended::Served(None), 10));
         assert!(!waits_long(Ended::GivenUp, 10), "not in a row");
     }
 
     #[test]
-    fn who_was_to_pass_a_session_on_and_names_another_leader_is_followed_at_once() {
+    fn follows_redirect_from_relay_immediately() {
         let mut dialer = dialer();
         let (calls, _) = find(&mut dialer, &["b", "c"], "a");
-        let relayed = calls.last().expect("one that led somewhere");
-        assert!(dialer.clone().ended(relayed, Ended::Elsewhere(Some("a".to_owned())), 0) > 0, "it cannot pass on");
+        let relayed = calls.last().expect("a successful attempt");
+        assert!(dialer.clone().ended(relayed, Ended::Elsewhere(Some("a".to_owned())), 0) > 0, "it cannot relay");
         assert_eq!(dialer.ended(relayed, Ended::Elsewhere(Some("x".to_owned())), 0), 0);
         assert_eq!(dialer.call().server, "x");
     }
 
     #[test]
-    fn who_fell_silent_before_the_last_line_is_not_passed_over() {
+    fn new_session_clears_earlier_timeouts() {
         let mut dialer = dialer();
         let (calls, _) = find(&mut dialer, &["b"], "a");
-        dialer.ended(calls.last().expect("one that b passed on"), Ended::Silent, 0);
+        dialer.ended(calls.last().expect("an attempt relayed by b"), Ended::Silent, 0);
         let (calls, _) = find(&mut dialer, &["a"], "a");
-        dialer.ended(calls.last().expect("one to the leader"), Ended::Silent, 0);
+        dialer.ended(calls.last().expect("an attempt to the leader"), Ended::Silent, 0);
         let next = BTreeSet::from([dialer.call().server, dialer.call().server]);
         assert_eq!(Vec::from_iter(next), ["b", "c"]);
     }
 
     #[test]
-    fn the_only_member_is_dialled_again() {
+    fn redials_the_only_server() {
         let mut dialer = Dialer::new(vec!["a".to_owned()], 7);
         let call = dialer.call();
         dialer.ended(&call, Ended::Silent, 0);
@@ -470,7 +468,7 @@ mod tests {
     }
 
     #[test]
-    fn an_agent_finds_members_that_all_came_after_its_configuration_was_written() {
+    fn finds_servers_missing_from_config() {
         let members = || ["x", "y", "z"].map(str::to_owned).to_vec();
         for (seed, leader) in (0..50).zip(["x", "y", "z"].iter().cycle()) {
             let mut dialer = Dialer::new(["a", "b", "c"].map(str::to_owned).to_vec(), seed);
@@ -482,25 +480,25 @@ mod tests {
             let (calls, took_ms) = find(&mut dialer, &["x", "y", "z"], leader);
             assert!(calls.iter().all(|it| members().contains(&it.server)), "{calls:?}");
             assert!(took_ms < dialer.pace().connect_ms, "{took_ms} ms: {calls:?}");
-            // What it was told leads nowhere any more.
+            // The server list from the cluster is now stale.
             let (calls, _) = find(&mut dialer, &["a", "b", "c"], "b");
             assert_eq!(calls.last().map(|it| it.server.as_str()), Some("b"), "{calls:?}");
         }
     }
 
     #[test]
-    fn a_leader_that_was_named_is_dialled_at_once_and_a_storm_of_names_is_not_followed() {
+    fn follows_one_redirect_but_not_a_chain() {
         let mut dialer = dialer();
         let first = dialer.call();
         assert_eq!(dialer.ended(&first, Ended::Elsewhere(Some("x".to_owned())), 0), 0);
         let named = dialer.call();
         assert_eq!(named.server, "x");
-        assert!(dialer.ended(&named, Ended::Elsewhere(Some(first.server.clone())), 0) > 0, "two that name each other");
+        assert!(dialer.ended(&named, Ended::Elsewhere(Some(first.server.clone())), 0) > 0, "two servers redirect to each other");
         assert_ne!(dialer.call().server, "x");
     }
 
     #[test]
-    fn pauses_grow_to_the_paces_longest_and_members_take_turns() {
+    fn backs_off_to_maximum_and_rotates_servers() {
         let mut dialer = dialer();
         let mut seen = BTreeSet::new();
         let mut last = 0;
@@ -513,9 +511,9 @@ mod tests {
         assert_eq!(seen.len(), 3);
         assert!(last >= dialer.pace().pause_max_ms / 2);
         let call = dialer.call();
-        assert!(dialer.ended(&call, Ended::Served(None), 0) <= AGAIN_MS, "what went well is not held against anybody");
+        assert!(dialer.ended(&call, Ended::Served(None), 0) <= AGAIN_MS, "a successful session resets the backoff");
         let call = dialer.call();
         dialer.ended(&call, Ended::Served(Some("x".to_owned())), 0);
-        assert_eq!(dialer.call().server, "x", "a deposed leader knows who follows");
+        assert_eq!(dialer.call().server, "x", "a deposed leader names its successor");
     }
 }

@@ -1,4 +1,4 @@
-//! What reaches an agent, and what it wants done.
+//! Inputs and outputs of the agent state machine.
 
 use super::{Container, Exit, Outcome};
 use model::catalog::{Gone, Wish, Writer};
@@ -11,202 +11,202 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// What reaches an agent.
+/// An input to the agent state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// The cluster was restored from backups that did not have what was launched in these gaps. Comes before
+    /// The cluster was restored from backups and has no record of instances launched in these gaps. Precedes
     /// [`Input::Connected`].
     Restored {
-        /// All of them.
+        /// All gaps.
         gaps: Vec<Gap>,
     },
-    /// A member took the agent in; a new connection begins.
+    /// A server accepted the agent's connection.
     Connected {
-        /// The cluster served from now on.
+        /// The cluster that the agent now belongs to.
         cluster: ClusterId,
     },
-    /// The connection ended. Changes nothing on the node.
+    /// The connection closed. Containers are not affected.
     Disconnected,
     /// [`model::protocol::ToAgent::Assign`].
     Assigned {
-        /// The log index the assignments were read at.
+        /// The log index at which the assignments were read.
         generation: u64,
-        /// Those that are new or changed.
+        /// New or changed assignments.
         assignments: Vec<Assignment>,
-        /// Instances whose removal is known to the cluster.
+        /// Instances whose removal the cluster has recorded.
         forget: Vec<InstanceId>,
-        /// Reservations whose volumes are to be destroyed.
+        /// Reservations whose volumes must be destroyed.
         destroy: Vec<InstanceId>,
-        /// The first of a connection: it has them all. [`super::Parts`] puts it together.
+        /// This is the full set, sent first on each connection. [`super::Parts`] reassembles it.
         complete: bool,
     },
-    /// What the agent needs besides Docker does not answer, or does again.
+    /// A dependency other than Docker became unavailable or recovered.
     Tied {
-        /// Why new instances would not start, for people.
+        /// Why new instances cannot start.
         reason: Option<String>,
     },
-    /// A report is in the log.
+    /// A report was committed.
     Reported {
-        /// Which one.
+        /// The report's sequence number.
         sequence: u64,
     },
-    /// Who else of the cluster has entries at the node's Consul agent.
+    /// Other agents of the cluster have registrations at this node's Consul agent.
     Written {
-        /// Who wrote them.
+        /// The owners of those registrations.
         writers: BTreeSet<Writer>,
     },
-    /// Answers [`Output::Writers`].
+    /// Response to [`Output::Writers`].
     Gone {
-        /// Which of them are none of the cluster's agents.
+        /// The owners that are no longer agents of the cluster.
         gone: Gone,
     },
-    /// Answers [`Output::List`]: every container of this cluster on the engine, whichever agent made it, whatever its
-    /// name is.
+    /// Response to [`Output::List`]: all of the cluster's containers on the Docker daemon, regardless of creator or
+    /// name.
     Listed {
-        /// The list's own.
+        /// The request's epoch.
         epoch: u64,
         /// The containers.
         containers: Vec<Listed>,
     },
-    /// The list could not be had: Docker is away, or hangs.
+    /// Listing failed because Docker is down or hanging.
     ListFailed {
-        /// Why, for people.
+        /// The error message.
         message: String,
     },
-    /// Docker said that something happened to a container. A hint: it may be wrong, late or missing (INV-D3).
+    /// Docker reported a container event. Events are only hints: they may be wrong, late or missing.
     Hint {
-        /// Which container.
+        /// The instance.
         instance: InstanceId,
     },
-    /// Docker said that an app's container ended, and how. As good as a look at it where it was running by all that is
-    /// known, and sooner: nobody may look before Docker has cleared up behind it.
+    /// Docker reported that an app's container exited. For a container known to be running, this replaces an
+    /// inspection, which would block until Docker has cleaned up.
     Died {
-        /// Which container.
+        /// The instance.
         instance: InstanceId,
-        /// How it ended.
+        /// The exit status.
         exit: Exit,
     },
-    /// Answers [`Output::Inspect`].
+    /// Response to [`Output::Inspect`].
     Inspected {
-        /// Which container.
+        /// The instance.
         instance: InstanceId,
-        /// The inspection's own.
+        /// The request's epoch.
         epoch: u64,
-        /// What there is; or why that could not be learnt.
+        /// The container's state, or an error message.
         container: Result<Container, String>,
     },
-    /// A start goes on, and takes a while.
+    /// Progress of a slow start.
     Progress {
-        /// Which instance.
+        /// The instance.
         instance: InstanceId,
-        /// What is being done, for people: `pulling image x`.
+        /// The current step, such as `pulling image x`.
         message: String,
     },
-    /// Docker has not answered for seconds; it may, still.
+    /// A Docker call has been pending for several seconds.
     Slow,
-    /// How full Docker's disk is.
+    /// Docker's disk usage.
     Filled {
-        /// Now, percent.
+        /// Current usage in percent.
         used: u8,
-        /// From there on nothing new starts; 100: never.
+        /// The usage at which new instances are blocked. 100 disables the limit.
         max: u8,
     },
-    /// Answers [`Output::Start`], [`Output::Stop`] and [`Output::Remove`]; each has exactly one answer.
+    /// The single response to each [`Output::Start`], [`Output::Stop`] and [`Output::Remove`].
     Done {
-        /// Which instance.
+        /// The instance.
         instance: InstanceId,
-        /// How it went.
+        /// The result.
         result: Done,
     },
-    /// Answers [`Output::Keep`].
+    /// Response to [`Output::Keep`].
     Kept {
-        /// Which instance.
+        /// The instance.
         instance: InstanceId,
-        /// How it went.
+        /// The result.
         result: Keeping,
     },
-    /// Answers [`Output::Probe`].
+    /// Response to [`Output::Probe`].
     Probed {
-        /// Which instance.
+        /// The instance.
         instance: InstanceId,
         /// The number of the check.
         check: u32,
-        /// What it said.
+        /// The result.
         outcome: Outcome,
     },
-    /// Answers [`Output::Destroy`].
+    /// Response to [`Output::Destroy`].
     Destroyed {
-        /// Whose volumes.
+        /// The reservation.
         reservation: InstanceId,
-        /// That they are gone; or why they are not.
+        /// The result.
         result: Result<(), String>,
     },
-    /// Answers [`Output::Ask`].
+    /// Response to [`Output::Ask`].
     Answered {
-        /// Which instance.
+        /// The instance.
         instance: InstanceId,
-        /// What it said; or why it said nothing.
+        /// The response, or an error message.
         answer: Result<ReadinessResponse, String>,
     },
-    /// What [`Output::Publish`] asked for is so.
+    /// An [`Output::Publish`] took effect.
     Published {
-        /// The last revision that is.
+        /// The latest revision applied.
         revision: u64,
     },
-    /// Consul could not be told; the shell goes on trying.
+    /// Updating Consul failed. The I/O layer keeps retrying.
     PublishFailed {
-        /// Why, for people.
+        /// The error message.
         reason: String,
     },
-    /// Time went by.
+    /// A timer tick.
     Tick,
 }
 
-/// How an operation on a container went.
+/// The result of a container operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Done {
-    /// Docker did it; this is there now.
+    /// The operation succeeded. Contains the container's new state.
     Now(Container),
-    /// Docker's answer was no.
+    /// Docker rejected the operation.
     Refused {
-        /// Why, for people.
+        /// The error message.
         message: String,
-        /// What is there now.
+        /// The container's current state.
         container: Container,
     },
-    /// Docker's answer was no, because its disk is full.
+    /// Docker rejected the operation because its disk is full.
     Full {
-        /// Why, for people.
+        /// The error message.
         message: String,
-        /// What is there now.
+        /// The container's current state.
         container: Container,
     },
-    /// Docker did not answer. Whether it did it is not known.
+    /// Docker did not respond, so the outcome is unknown.
     Unavailable {
-        /// Why, for people.
+        /// The error message.
         message: String,
     },
-    /// It was called off before anything was done.
+    /// The operation was cancelled before it had any effect.
     Abandoned,
 }
 
-/// How the keeping of what an instance left behind went.
+/// The result of saving an instance's diagnostics.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Keeping {
-    /// It is on the node's disk; this is what the cluster is to know.
+    /// Saved to the node's disk. Contains the summary to report.
     Safe(Arc<Evidence>),
-    /// There is no container, nor anything that it left.
+    /// Neither the container nor any diagnostics exist.
     Gone,
-    /// Some of it could not be read, or the disk does not take it. It may be worth another try.
+    /// Some data could not be read or written. A retry may succeed.
     Partly {
-        /// Why, for people.
+        /// The error message.
         message: String,
-        /// What the cluster is to know.
+        /// The summary to report.
         evidence: Arc<Evidence>,
     },
-    /// Docker did not answer.
+    /// Docker did not respond.
     Unavailable {
-        /// Why, for people.
+        /// The error message.
         message: String,
     },
 }
@@ -214,201 +214,201 @@ pub enum Keeping {
 /// A container in Docker's list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listed {
-    /// Which instance it is.
+    /// The instance.
     pub instance: InstanceId,
-    /// What the list says of it.
+    /// The listed state.
     pub listing: Listing,
-    /// Who made it.
+    /// The container's origin.
     pub maker: Maker,
 }
 
-/// Who made a container, for which app and with what of the node, as its labels have it.
+/// A container's origin, app and resources, read from its labels.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Maker {
     /// The app's path.
     pub app: String,
-    /// The name that the agent's node had.
+    /// The name of the node that created it.
     pub node: String,
-    /// The agent's identity; absent on containers of earlier versions.
+    /// The agent's identity. Absent on containers created by older versions.
     pub agent: Option<u64>,
-    /// What its instance was given; absent on containers of earlier versions.
+    /// The resources allocated to the instance. Absent on containers created by older versions.
     pub footprint: Option<Footprint>,
 }
 
-/// What Docker's list says of a container.
+/// A container's state in Docker's list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Listing {
-    /// It was made and never started.
+    /// Created but never started.
     Created,
-    /// It runs.
+    /// Running.
     Running {
-        /// Its own address, where it has one.
+        /// The container's IP address, if any.
         ip: Option<String>,
-        /// Its own IPv6 address, where it has one.
+        /// The container's IPv6 address, if any.
         ipv6: Option<String>,
     },
-    /// It has ended; how, an inspection tells.
+    /// Exited. An inspection gives the exit status.
     Ended,
 }
 
-/// What an agent wants done.
+/// An action requested by the agent state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
     /// List all containers of this cluster.
     List {
-        /// Returned with the answer.
+        /// Echoed in the response.
         epoch: u64,
     },
-    /// Look at one container.
+    /// Inspect a container.
     Inspect {
-        /// Which one.
+        /// The instance.
         instance: InstanceId,
-        /// Returned with the answer.
+        /// Echoed in the response.
         epoch: u64,
     },
-    /// Make a container and start it; see to its image first. A container of this name that is there already is
-    /// started if it never was, and otherwise only looked at. A failed start leaves nothing behind (INV-D4).
+    /// Pull the image if needed, then create and start a container. An existing container with this name is started if
+    /// it never ran, and otherwise only inspected. A failed start must leave nothing behind.
     Start {
         /// What to run.
         assignment: Assignment,
     },
-    /// Call a start off, if it has not come to the container yet.
+    /// Cancel a start that has not reached the container yet.
     Abandon {
-        /// Which instance.
+        /// The instance.
         instance: InstanceId,
     },
-    /// End a container.
+    /// Stop a container.
     Stop {
-        /// Which one.
+        /// The instance.
         instance: InstanceId,
-        /// From the polite to the hard signal, milliseconds.
+        /// Milliseconds between the stop signal and SIGKILL.
         grace_ms: u64,
     },
-    /// Give a container whose end is under way the hard signal now. Not answered: the stop is.
+    /// Send SIGKILL to a stopping container. Only the pending stop gets a response.
     Kill {
-        /// Which one.
+        /// The instance.
         instance: InstanceId,
     },
-    /// Keep on the node what an instance that ended left behind: how its containers ended, and their last lines.
+    /// Save an exited instance's diagnostics on the node: exit statuses and last log lines.
     Keep {
-        /// Which one.
+        /// The instance.
         instance: InstanceId,
         /// Its app.
         app: AppId,
-        /// The app's version it was launched for.
+        /// The app version that it was launched with.
         version: Version,
-        /// What a health check that failed was answered last.
+        /// The last response to a failing health check.
         health: Option<HealthAnswer>,
     },
-    /// Remove a container that does not run.
+    /// Remove a stopped container.
     Remove {
-        /// Which one.
+        /// The instance.
         instance: InstanceId,
     },
-    /// Destroy the volumes of a reservation, unless a container still has them.
+    /// Destroy a reservation's volumes, unless a container still uses them.
     Destroy {
-        /// Whose.
+        /// The reservation.
         reservation: InstanceId,
     },
-    /// Ask an instance whether it is healthy.
+    /// Run a health probe.
     Probe {
-        /// Which one.
+        /// The instance.
         instance: InstanceId,
         /// The number of the check.
         check: u32,
-        /// How.
+        /// The probe to run.
         probe: Probe,
-        /// A probe that takes longer has failed, milliseconds.
+        /// The probe's timeout in milliseconds.
         timeout_ms: u64,
     },
-    /// Ask an instance whether it is ready to take an old one's place.
+    /// Run a readiness probe.
     Ask {
-        /// Which one.
+        /// The instance.
         instance: InstanceId,
-        /// How.
+        /// The request to send.
         get: Get,
-        /// What takes longer is no answer, milliseconds.
+        /// The probe's timeout in milliseconds.
         timeout_ms: u64,
-        /// It shares the node's network: another program of the node may answer in its place, whose words are not the
-        /// app's to show.
+        /// The instance uses the host network. Another process may respond instead, and its response must not be shown
+        /// as the app's.
         host_network: bool,
     },
     /// Send [`model::protocol::FromAgent::Report`].
     Report {
-        /// Counts the reports of this connection.
+        /// The report's sequence number on this connection.
         sequence: u64,
-        /// What was seen.
+        /// The observed states.
         observations: Vec<Observation>,
-        /// Reservations whose volumes were destroyed, as told.
+        /// Reservations whose volumes were destroyed as requested.
         destroyed: Vec<InstanceId>,
     },
     /// Send [`model::protocol::FromAgent::Strangers`].
     Strangers {
-        /// All containers of the cluster on the engine that no assignment speaks of.
+        /// All of the cluster's containers on this node that have no assignment.
         strangers: Vec<Stranger>,
     },
     /// Send [`model::protocol::FromAgent::Writers`].
     Writers {
-        /// Who else of the cluster has entries at the node's Consul agent.
+        /// Other agents of the cluster with registrations at this node's Consul agent.
         writers: BTreeSet<Writer>,
     },
     /// Send [`model::protocol::FromAgent::Degraded`].
     Degraded {
-        /// Why new instances would not start.
+        /// Why new instances cannot start.
         reason: Option<String>,
-        /// Why new instances would not be found.
+        /// Why new instances cannot be registered for discovery.
         mute: Option<String>,
     },
-    /// Make Consul's entries as wished; a newer wish replaces an older one.
+    /// Reconcile Consul with the desired registrations. Supersedes earlier requests.
     Publish {
-        /// Counts the wishes.
+        /// Increases with each request.
         revision: u64,
-        /// The generation of assignments it was decided at.
+        /// The assignment generation that the request is based on.
         generation: u64,
-        /// What shall be registered.
+        /// The desired registrations.
         wish: Wish,
     },
-    /// Give the connection up and dial anew.
+    /// Close the connection and dial again.
     Reconnect {
-        /// Why, for people.
+        /// The reason.
         reason: String,
     },
-    /// [`super::Agent::saved`] has changed; keep it, soon.
+    /// [`super::Agent::saved`] changed and should be persisted soon.
     Save,
-    /// Something that a person who looks after the node should read.
+    /// Log a notice for the operator.
     Note(Note),
 }
 
-/// A question by HTTP. Redirects are not followed: the instance is asked, and nobody else.
+/// An HTTP GET request. Redirects are not followed, so only the instance is contacted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Get {
-    /// Where to connect.
+    /// The target host.
     pub host: String,
-    /// Where to connect.
+    /// The target port.
     pub port: u16,
     /// Path and query.
     pub path: String,
-    /// By TLS; certificates are not verified.
+    /// Use TLS, without certificate verification.
     pub tls: bool,
 }
 
-/// How to ask an instance whether it is healthy.
+/// A health probe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Probe {
     /// 200–399 is a success.
     Http {
-        /// What is asked.
+        /// The request to send.
         get: Get,
-        /// Answers 100–199 give no result.
+        /// Ignore 1xx responses.
         ignore_1xx: bool,
-        /// It shares the node's network; as [`Output::Ask`] has it.
+        /// The instance uses the host network. See [`Output::Ask`].
         host_network: bool,
     },
     /// Succeeds if the instance accepts a connection.
     Tcp {
-        /// Where to connect.
+        /// The target host.
         host: String,
-        /// Where to connect.
+        /// The target port.
         port: u16,
         /// The container port that Docker forwards to, if `port` is a published port of the node.
         forwarded_to: Option<u16>,
@@ -424,99 +424,99 @@ pub enum Probe {
     },
 }
 
-/// Something that a person who looks after the node should read.
+/// A notice for the node's operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Note {
-    /// A container has our labels, and no assignment: it is left alone.
+    /// A container has the cluster's labels but no assignment. It is left untouched.
     Quarantined(InstanceId),
-    /// A scheduler sent assignments older than those known.
+    /// A scheduler sent stale assignments.
     Outdated {
-        /// Theirs.
+        /// The generation received.
         generation: u64,
-        /// Ours.
+        /// The newest generation known.
         known: u64,
     },
-    /// An instance's container could not be ended or removed; it is tried again.
+    /// A container could not be stopped or removed. The agent will retry.
     Stuck {
-        /// Which one.
+        /// The instance.
         instance: InstanceId,
-        /// What Docker says.
+        /// Docker's error message.
         message: String,
     },
-    /// What an instance left behind could not be kept whole, and is given up.
+    /// The agent gave up saving an instance's complete diagnostics.
     NotKept {
-        /// Which one.
+        /// The instance.
         instance: InstanceId,
-        /// Why.
+        /// The error message.
         message: String,
     },
-    /// A reservation's volumes could not be destroyed; it is tried again.
+    /// A reservation's volumes could not be destroyed. The agent will retry.
     NotDestroyed {
-        /// Whose.
+        /// The reservation.
         reservation: InstanceId,
-        /// Why.
+        /// The error message.
         message: String,
     },
-    /// An instance ended, and nobody wanted it to.
+    /// An instance exited unexpectedly.
     Ended {
-        /// Which one.
+        /// The instance.
         instance: InstanceId,
         /// Its app.
         app: AppId,
-        /// How.
+        /// How it exited.
         end: End,
     },
-    /// An instance that has ended is started again: no scheduler answers that could replace it.
+    /// An exited instance is restarted locally because no scheduler is reachable to replace it.
     Again {
-        /// Which one.
+        /// The instance.
         instance: InstanceId,
         /// Its app.
         app: AppId,
     },
 }
 
-/// What an agent keeps on disk, so that health checks and Consul go on after a restart without any scheduler.
+/// The agent's persistent state. It lets health checks and Consul registration resume after a restart without a
+/// scheduler.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Saved {
-    /// The cluster served, if any.
+    /// The cluster that the agent belongs to, if any.
     pub cluster: Option<ClusterId>,
     /// The newest generation of assignments.
     pub generation: u64,
     /// The instances.
     pub instances: Vec<SavedInstance>,
-    /// The last instances that were ordered to stop and were gone: should a container of theirs turn up after all,
-    /// that order still holds.
+    /// Recently removed instances that were told to stop. The stop still applies if one of their containers reappears.
     pub gone: Vec<Assignment>,
 }
 
-/// What an agent keeps of one instance.
+/// The persistent state of one instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SavedInstance {
-    /// What was ordered.
+    /// The assignment.
     pub assignment: Assignment,
     /// The health checks' results.
     pub checks: Vec<CheckResult>,
-    /// How it ended, if it did.
+    /// How it exited, if it did.
     pub ended: Option<End>,
     /// The agent saw it running.
     pub ran: bool,
-    /// The cluster has it in its log that it ended.
+    /// The cluster has committed the instance's exit.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_over: bool,
-    /// What its readiness check has said.
+    /// The readiness check's result.
     #[serde(default)]
     pub readiness: Readiness,
-    /// What it left behind is safe; and what the cluster is to know of it.
+    /// Set once the diagnostics are saved.
     #[serde(default)]
     pub kept: Option<Kept>,
-    /// The version by whose health checks it is judged, and these; absent: those of the assignment.
+    /// The health checks in effect and their version, if they differ from the assignment's.
     #[serde(default)]
     pub judged: Option<(Version, Vec<HealthCheck>)>,
 }
 
-/// That what an instance left behind is safe, or is given up.
+/// Marks an instance's diagnostics as saved or abandoned.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Kept {
-    /// What the cluster is to know of it, where there is anything.
+    /// The summary to report, if any.
     pub evidence: Option<Arc<Evidence>>,
 }

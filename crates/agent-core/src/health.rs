@@ -1,54 +1,51 @@
-//! Health checks of one instance: when to probe, and what the answers mean (RAML `AppHealthCheck`).
+//! Schedules and evaluates the health checks of one instance (RAML `AppHealthCheck`).
 //!
-//! The rules are Marathon's: a probe each interval; failures within the grace period count only after the first
-//! success; so many failures in a row are too many. One thing differs, so that deploys are fast: until a check
-//! succeeds for the first time, and only while its failures do not count, it is asked at once and then after 100, 200,
-//! 400 ms and so on, up to its interval. A service that is up after 150 ms is known to be up after 300 ms, not after
-//! five seconds.
+//! The rules follow Marathon: one probe per interval, failures during the grace period count only after the first
+//! success, and too many consecutive failures fail the instance. There is one difference, to speed up deployments.
+//! While failures do not count yet, a check runs immediately and then after 100, 200, 400 ms and so on, up to its
+//! interval. A service that is up after 150 ms is seen as healthy after 300 ms instead of five seconds.
 //!
-//! Failures that do not count yet are kept to be shown. Of failures that count, the first few do not take an instance
-//! out of discovery: one that is missed says little, and a hiccup that all instances have at once would leave nobody.
-//! So that this does not keep a sick one there for long, it is asked a second time after a second; such second looks
-//! are not among the failures that end it.
+//! Failures that do not count are recorded for display. The first few that count do not deregister the instance, since
+//! a glitch that hit all instances would otherwise deregister them all. To remove a broken instance quickly anyway, the
+//! check is repeated after one second. These rechecks do not count toward killing the instance.
 
 use model::{CheckResult, Health, HealthAnswer, HealthCheck, Timestamp};
 
-/// The pause after the first failed probe of a check that has not succeeded yet, milliseconds; doubles from there.
+/// Delay after the first failed probe of a check that has never succeeded. Doubles after each failure.
 const FIRST_PAUSE_MS: u64 = 100;
 
-/// Marathon's upper bound on the time to the first probe where failures count from the start, milliseconds.
+/// Marathon's maximum delay before the first probe when there is no grace period.
 const FIRST_PROBE_MS: u64 = 5_000;
 
-/// How long after its deadline a probe's answer is awaited, milliseconds; then the probe counts as never asked.
+/// How long to wait for a result after a probe's deadline before discarding the probe.
 const ANSWER_MARGIN_MS: u64 = 5_000;
 
-/// From a failure that does not take an instance out of discovery to the second look, milliseconds.
+/// Delay between a tolerated failure and the recheck.
 const SECOND_LOOK_MS: u64 = 1_000;
 
-/// What one probe said.
+/// The result of a health probe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// The instance answered as it should.
+    /// The probe succeeded.
     Success,
-    /// It did not; why, for people.
+    /// The probe failed for this reason.
     Failure(String),
-    /// It answered by HTTP, and not as it should.
+    /// The instance sent an HTTP response that counts as a failure.
     Answered(Answer),
-    /// Nobody listens where it should; why that is known, for people. No accident: it is out of discovery at once.
+    /// Nothing listens on the port. This is not transient, so the instance is deregistered immediately.
     Refused(String),
-    /// Neither: an answer that the check ignores, or the probe could not be made at all. Absence of information
-    /// never makes an instance unhealthy.
+    /// The response is ignored or the probe could not run. Missing information never makes an instance unhealthy.
     Ignored,
 }
 
-/// An answer by HTTP to a health check that failed.
+/// The HTTP response to a failed health check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
-    /// Its status.
+    /// The status code.
     pub status: u16,
-    /// Why it is a failure, for people.
+    /// Why the response counts as a failure.
     pub cause: String,
-    /// How its body begins.
+    /// The start of the body.
     pub body: String,
 }
 
@@ -58,7 +55,7 @@ pub struct Checks {
     /// When the agent first saw the container running.
     since: Timestamp,
     list: Vec<Check>,
-    /// The number of the first check: a late answer to a question of former definitions has none of these.
+    /// The number of the first check. Late results for earlier definitions have lower numbers.
     first: u32,
 }
 
@@ -66,28 +63,29 @@ pub struct Checks {
 struct Check {
     spec: HealthCheck,
     result: CheckResult,
-    /// Whether there is any result that counts.
+    /// Whether any result has counted yet.
     answered: bool,
-    /// Failures in a row, second looks among them.
+    /// Consecutive failures, including rechecks.
     misses: u32,
-    /// The next probe, or the one under way, is a second look.
+    /// The next or current probe is a recheck.
     second_look: bool,
-    /// Nobody listened, the last time.
+    /// The last probe found nothing listening.
     refused: bool,
     /// When to probe next.
     due: Timestamp,
-    /// The deadline of the probe under way.
+    /// The deadline of the probe in progress.
     asked_until: Option<Timestamp>,
-    /// The next pause while failures do not count.
+    /// The next delay while failures do not count.
     pause_ms: u64,
-    /// What it was answered last, where that was a failure.
+    /// The last response, if it was a failure.
     last_answer: Option<HealthAnswer>,
 }
 
 impl Checks {
-    /// The checks of an instance that was seen running at `since`. `known` are results from before a restart of the
-    /// agent: an instance that was healthy stays so until a probe says otherwise; `spread` (any number that differs
-    /// between instances) then keeps probes of many instances apart.
+    /// Creates the checks for an instance first seen running at `since`.
+    ///
+    /// `known` holds results from before an agent restart, so a healthy instance stays healthy until a probe fails.
+    /// `spread` is any per-instance number, used to stagger the first probes after a restart.
     pub fn new(specs: &[HealthCheck], since: Timestamp, known: &[CheckResult], spread: u64) -> Self {
         let known = if known.len() == specs.len() { known } else { &[] };
         let checks = specs.iter().enumerate().map(|(n, spec)| {
@@ -106,7 +104,7 @@ impl Checks {
             Check {
                 spec: spec.clone(),
                 misses: result.consecutive_failures,
-                // Till the next probe it is where it was.
+                // Keep the registration state until the next probe.
                 refused: !result.alive && !result.forgiven,
                 result,
                 answered,
@@ -120,28 +118,28 @@ impl Checks {
         Self { since, list: checks.collect(), first: 0 }
     }
 
-    /// Whether these are the checks of an app with these definitions.
+    /// Returns whether the checks have exactly these definitions.
     pub fn are(&self, specs: &[HealthCheck]) -> bool {
         self.list.len() == specs.len() && self.list.iter().zip(specs).all(|(check, spec)| check.spec == *spec)
     }
 
-    /// The definitions.
+    /// Returns the definitions.
     pub fn specs(&self) -> Vec<HealthCheck> {
         self.list.iter().map(|it| it.spec.clone()).collect()
     }
 
-    /// Whether checks of these definitions ask the same.
+    /// Returns whether `specs` define the same probes, ignoring timing and thresholds.
     pub fn ask(&self, specs: &[HealthCheck]) -> bool {
         self.list.iter().map(|it| it.spec.question()).eq(specs.iter().map(HealthCheck::question))
     }
 
-    /// The number after those of these checks.
+    /// Returns the first unused check number.
     pub fn end(&self) -> u32 {
         self.first + self.list.len() as u32
     }
 
-    /// The same instance under other definitions: who is asked the same question keeps its results, though it may be
-    /// asked more often, or be given up sooner. The new checks are numbered from `first`.
+    /// Returns checks for new definitions, numbered from `first`. A check whose probe is unchanged keeps its results,
+    /// even if its interval or thresholds differ.
     #[must_use]
     pub fn redefined(&self, specs: &[HealthCheck], first: u32, now: Timestamp) -> Self {
         let mut new = Self { first, ..Self::new(specs, self.since, &[], 0) };
@@ -150,7 +148,7 @@ impl Checks {
             let same = |it: &&Check| it.spec == check.spec;
             let asks_the_same = |it: &&Check| it.spec.question() == check.spec.question();
             if let Some(old) = self.list.iter().find(same).or_else(|| self.list.iter().find(asks_the_same)) {
-                // Who is being asked is asked again: that answer would come under the old number.
+                // Repeat a probe in progress, because its result would arrive under the old number.
                 let next = if old.asked_until.is_some() { now } else { now.plus_ms(check.spec.interval_ms.max(1)) };
                 *check = Check { spec: check.spec.clone(), due: old.due.min(next), asked_until: None, ..old.clone() };
             }
@@ -158,12 +156,12 @@ impl Checks {
         new
     }
 
-    /// The definition of the check with this number.
+    /// Returns the definition of the check with this number.
     pub fn spec(&self, check: u32) -> Option<&HealthCheck> {
         self.list.get(check.checked_sub(self.first)? as usize).map(|it| &it.spec)
     }
 
-    /// The numbers of the checks to probe now; each is under way until [`Checks::answered`].
+    /// Returns the checks to probe now. Each stays in progress until [`Checks::answered`].
     pub fn due(&mut self, now: Timestamp) -> Vec<u32> {
         let mut due = Vec::new();
         for (n, check) in self.list.iter_mut().enumerate() {
@@ -179,13 +177,13 @@ impl Checks {
         due
     }
 
-    /// When [`Checks::due`] has something to say next.
+    /// Returns when [`Checks::due`] must be called next.
     pub fn wake_at(&self) -> Option<Timestamp> {
         self.list.iter().map(|it| it.asked_until.map_or(it.due, |until| until.plus_ms(1))).min()
     }
 
-    /// Takes a probe's outcome; returns whether it is news: the first success, a flip, a failure that counts or says
-    /// something new. An instance that serves is forgiven fewer than `leave_after` failures in a row.
+    /// Records a probe's result. Returns whether to report it: a first success, a status change, a failure that counts,
+    /// or a new failure cause. A healthy instance stays registered for fewer than `leave_after` consecutive failures.
     pub fn answered(&mut self, check: u32, outcome: Outcome, leave_after: u32, now: Timestamp) -> bool {
         let Some(n) = check.checked_sub(self.first) else { return false };
         let Some(check) = self.list.get_mut(n as usize) else { return false };
@@ -224,7 +222,7 @@ impl Checks {
         }
     }
 
-    /// What all checks say together; [`Health::Unknown`] where there is none.
+    /// Returns the combined health, or [`Health::Unknown`] if there are no checks.
     pub fn health(&self) -> Health {
         let failed = |it: &Check| it.spec.max_failures > 0 && it.result.consecutive_failures >= it.spec.max_failures;
         if self.list.iter().any(failed) {
@@ -238,28 +236,28 @@ impl Checks {
         }
     }
 
-    /// Whether an instance that was healthy is forgiven what failed since.
+    /// Returns whether the instance is unhealthy but still below the deregistration threshold.
     pub fn are_forgiven(&self) -> bool {
         self.health() == Health::Unhealthy && self.list.iter().all(|it| it.result.alive || it.result.forgiven)
     }
 
-    /// Whether nothing but single failures, of those that were healthy before, speaks against the instance.
+    /// Returns whether every check passes, or has failed only once after passing.
     pub fn missed_one(&self) -> bool {
         let missed_one = |it: &Check| it.misses == 1 && !it.refused && it.result.first_success.is_some();
         !self.list.is_empty() && self.list.iter().all(|it| it.answered && (it.result.alive || missed_one(it)))
     }
 
-    /// Why the instance is not healthy, for people.
+    /// Returns why the instance is unhealthy.
     pub fn cause(&self) -> Option<String> {
         self.list.iter().filter(|it| !it.result.alive).find_map(|it| it.result.last_failure_cause.clone())
     }
 
-    /// What the checks that fail were answered last.
+    /// Returns the latest response to a failing check.
     pub fn last_answer(&self) -> Option<HealthAnswer> {
         self.list.iter().filter_map(|it| it.last_answer.as_ref()).max_by_key(|it| it.at).cloned()
     }
 
-    /// Each check's results, in the app's order; empty before there is anything to say.
+    /// Returns the results in definition order, or an empty list if there are none yet.
     pub fn results(&self) -> Vec<CheckResult> {
         if self.list.iter().any(|it| it.result != CheckResult::default()) {
             self.list.iter().map(|it| it.result.clone()).collect()
@@ -304,7 +302,7 @@ impl Check {
         }
     }
 
-    /// Keeps an answer that does not count yet; returns whether it is another one than before.
+    /// Records a failure that does not count yet. Returns whether its cause is new.
     fn said(&mut self, cause: String, now: Timestamp) -> bool {
         let news = self.result.last_failure_cause.as_ref() != Some(&cause);
         if news {
@@ -341,8 +339,7 @@ mod tests {
         Outcome::Failure("refused".into())
     }
 
-    /// Lets one check live through these answers, each at its milliseconds after the start; returns health and
-    /// whether it was news after each.
+    /// Feeds timed results to one check. Returns the health and the report flag after each.
     fn check_history(spec: HealthCheck, answers: &[(u64, Outcome)]) -> Vec<(Health, bool)> {
         let mut checks = Checks::new(&[spec], START, &[], 0);
         let after = |(ms, outcome): &(u64, Outcome)| {
@@ -376,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn a_starting_instance_is_asked_at_once_and_then_at_growing_pauses() {
+    fn probes_starting_instance_immediately_then_backs_off() {
         let mut checks = Checks::new(&[check(60_000, 3)], START, &[], 0);
         let mut asked = Vec::new();
         let mut now = START;
@@ -391,7 +388,7 @@ mod tests {
     }
 
     #[test]
-    fn probes_keep_their_interval_once_answers_count() {
+    fn probes_at_interval_once_results_count() {
         for (spec, first_ms) in [
             (check(0, 3), 5_000),
             (check(9_000, 3), 0),
@@ -408,7 +405,7 @@ mod tests {
     }
 
     #[test]
-    fn a_probe_without_an_answer_is_asked_again_and_says_nothing() {
+    fn retries_lost_probe_without_changing_health() {
         let mut checks = Checks::new(&[check(0, 1)], START, &[], 0);
         let first = START.plus_ms(5_000);
         assert_eq!(checks.due(first), [0]);
@@ -419,10 +416,10 @@ mod tests {
     }
 
     #[test]
-    fn results_outlive_the_agent_and_other_limits_but_not_another_question() {
+    fn results_survive_restart_and_new_limits_but_not_new_probe() {
         let mut checks = Checks::new(&[check(0, 3), check(7, 3)], START, &[], 0);
         checks.answered(0, Outcome::Success, 1, START);
-        assert_eq!(checks.health(), Health::Unknown, "one check did not answer yet");
+        assert_eq!(checks.health(), Health::Unknown, "one check has no result yet");
         checks.answered(1, Outcome::Success, 1, START);
         assert_eq!(checks.health(), Health::Healthy);
 
@@ -438,8 +435,8 @@ mod tests {
         let other = HealthKind::Command { value: "true".into() };
         let mut redefined = checks.redefined(&[HealthCheck { kind: other, ..check(7, 3) }], checks.end(), later);
         assert_eq!((redefined.health(), redefined.wake_at()), (Health::Unknown, Some(later)));
-        assert!(!redefined.answered(0, Outcome::Success, 1, later), "that was the answer to another question");
-        let [number] = redefined.due(later)[..] else { panic!("it is asked") };
+        assert!(!redefined.answered(0, Outcome::Success, 1, later), "that result belongs to the old definition");
+        let [number] = redefined.due(later)[..] else { panic!("expected one probe") };
         assert!(redefined.spec(number).is_some());
         assert!(redefined.answered(number, Outcome::Success, 1, later));
         assert_eq!(redefined.health(), Health::Healthy);

@@ -1,4 +1,4 @@
-//! What an agent knows of one instance.
+//! The agent's state for one instance.
 
 use super::readiness::Asking;
 use super::{Checks, Container, Kept, Next, SavedInstance, Wanted, end_of, next};
@@ -9,132 +9,129 @@ use model::{
     SOUND_MS, Timestamp, Version,
 };
 
-/// The pause before a failed operation is tried again, milliseconds; doubles up to [`AGAIN_MAX_MS`].
+/// Delay before retrying a failed operation. Doubles up to [`AGAIN_MAX_MS`].
 const AGAIN_MS: u64 = 500;
 
-/// The longest pause before one is started again that ends again and again while no scheduler answers, milliseconds.
+/// Maximum restart backoff for an instance that keeps exiting while the agent is disconnected.
 const ALONE_MAX_MS: u64 = 300_000;
 
-/// The longest pause before a failed operation is tried again, milliseconds.
 const AGAIN_MAX_MS: u64 = 30_000;
 
-/// The exit code that Docker's engine, when it starts, gives the containers that it had running and finds dead.
+/// The exit code that the Docker daemon assigns at startup to containers that died while it was down.
 const FOUND_DEAD: i64 = 255;
 
-/// What an agent knows of one instance.
+/// The agent's state for one instance.
 #[derive(Clone, Debug)]
 pub(super) struct Known {
-    /// What was ordered.
     pub(super) assignment: Assignment,
-    /// A scheduler ordered it since this process started. What is only remembered may have been replaced meanwhile
-    /// and is not started.
+    /// A scheduler has assigned it since this process started. An instance known only from disk may have been replaced,
+    /// so it is not started.
     pub(super) confirmed: bool,
-    /// A scheduler no longer speaks of it: it is left as it is.
+    /// It is no longer assigned and is left untouched.
     pub(super) orphan: bool,
-    /// That is so because the cluster was restored from a backup that did not have it.
+    /// It is an orphan because the cluster was restored from a backup that lacks it.
     pub(super) unsaved: bool,
-    /// What is there; `None` if that is not known.
+    /// The container's state, or `None` if unknown.
     pub(super) container: Option<Container>,
-    /// The operation under way.
+    /// The operation in progress.
     pub(super) busy: Option<Next>,
-    /// The start under way was called off.
+    /// The start in progress was cancelled.
     pub(super) abandoned: bool,
-    /// What was looked at before this is out of date.
+    /// Observations from earlier epochs are stale.
     pub(super) epoch: u64,
-    /// An inspection is under way.
+    /// An inspection is in progress.
     pub(super) inspecting: bool,
-    /// Another look is due after that, or after the operation.
+    /// Inspect again after the current inspection or operation.
     pub(super) hinted: bool,
-    /// Failed operations in a row.
+    /// Consecutive failed operations.
     pub(super) tries: u32,
-    /// No operation before this.
+    /// The earliest time for the next operation.
     pub(super) retry_at: Timestamp,
-    /// What is being done or waited for, for people.
+    /// A status message on the current step.
     pub(super) message: String,
     /// Its health checks, while it runs.
     pub(super) checks: Option<Checks>,
-    /// The version by whose health checks it is judged.
+    /// The version of the health checks in effect.
     pub(super) judged_by: Version,
-    /// Those health checks.
+    /// The health checks in effect.
     pub(super) judged: Vec<HealthCheck>,
-    /// Those that it is told to follow, until it has passed them.
+    /// New health checks that it has not passed yet.
     pub(super) trial: Option<Trial>,
-    /// What its readiness check has said.
+    /// The readiness check's result.
     pub(super) readiness: Readiness,
-    /// That check, while the instance runs and is not ready.
+    /// The readiness check, while the instance is running and not ready.
     pub(super) asking: Option<Asking>,
-    /// Results from before a restart of the agent.
+    /// Results from before an agent restart.
     pub(super) remembered: Vec<CheckResult>,
-    /// It was running when this process first looked.
+    /// It was already running when this process first observed it.
     pub(super) adopted: bool,
     /// The agent saw it running.
     pub(super) ran: bool,
-    /// The agent ended its container.
+    /// The agent stopped its container.
     pub(super) stopping: bool,
-    /// How it ended.
+    /// How it exited.
     pub(super) ended: Option<End>,
-    /// What a health check that failed was answered last, before its end.
+    /// The last response to a failing health check before it exited.
     pub(super) last_answer: Option<HealthAnswer>,
-    /// The cluster has it in its log that it ended.
+    /// The cluster has committed its exit.
     pub(super) is_over: bool,
-    /// It was started again while no scheduler answered, and none has spoken of it since.
+    /// It was restarted while disconnected, and the agent has not reconnected since.
     pub(super) again: Option<Again>,
-    /// What it left behind is safe, or is given up.
+    /// Set once its diagnostics are saved or abandoned.
     pub(super) kept: Option<Kept>,
-    /// So often it could not be kept whole.
+    /// Attempts that saved only part of the diagnostics.
     pub(super) n_partly: u32,
-    /// Consul may have an entry for it.
+    /// It may be registered in Consul.
     pub(super) advertised: bool,
-    /// Its way out of Consul, before its container is stopped.
+    /// Its deregistration from Consul, which precedes the stop.
     pub(super) leaving: Option<Leaving>,
-    /// The stop under way: when it began, and when it is cut short at the latest, if it was hurried.
+    /// The stop in progress.
     pub(super) stop: Option<StopUnderWay>,
 }
 
-/// Other health checks than those by which an instance is judged. It is judged by them when they have succeeded for as
-/// long as a new instance must live: one that turns out wrong takes nobody out.
+/// New health checks on trial. They take effect only after passing for the minimum healthy time, so a misconfigured
+/// check does not take instances out of service.
 #[derive(Clone, Debug)]
 pub(super) struct Trial {
-    /// Their answers.
     pub(super) checks: Checks,
-    /// Since when all have succeeded.
+    /// Since when all checks have been passing.
     since: Option<Timestamp>,
 }
 
-/// An instance that goes on although it has ended.
+/// A restart performed while disconnected.
 #[derive(Clone, Debug)]
 pub(super) struct Again {
-    /// So often in a row.
+    /// Number of consecutive restarts.
     n: u32,
-    /// The last time then.
+    /// Time of the latest restart.
     at: Timestamp,
-    /// How it had ended.
+    /// The exit that preceded it.
     end: End,
 }
 
-/// A container's end that is under way.
+/// A container stop in progress.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StopUnderWay {
     began_at: Timestamp,
-    /// From its polite to its hard signal, milliseconds, as the engine was told.
+    /// The grace period before SIGKILL, as sent to Docker.
     grace_ms: u64,
-    /// The hard signal is to be given then: there is less time now than the engine was told.
+    /// When to send SIGKILL, if the grace period was shortened after the stop began.
     pub(super) kill_at: Option<Timestamp>,
 }
 
-/// An instance's way out of Consul.
+/// A pending Consul deregistration.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Leaving {
-    /// The first wish without it.
+    /// The first revision of the desired registrations that omits the instance.
     pub(super) revision: u64,
-    /// That wish is known to be carried out.
+    /// That revision has been applied.
     pub(super) confirmed: bool,
-    /// The container is stopped then at the latest.
+    /// The deadline for stopping the container.
     pub(super) until: Timestamp,
 }
 
 impl Known {
-    /// An instance that a scheduler speaks of for the first time.
+    /// Creates the state for a newly assigned instance.
     pub(super) fn new(assignment: Assignment, container: Option<Container>) -> Self {
         Self {
             judged_by: assignment.policy,
@@ -172,7 +169,7 @@ impl Known {
         }
     }
 
-    /// An instance remembered from before a restart of the agent.
+    /// Restores the state saved before an agent restart.
     pub(super) fn remembered(saved: SavedInstance) -> Self {
         let mut known = Self::new(saved.assignment, None);
         known.confirmed = false;
@@ -188,7 +185,7 @@ impl Known {
         known
     }
 
-    /// What to remember of it.
+    /// Returns the state to persist.
     pub(super) fn saved(&self) -> SavedInstance {
         let earlier = self.earlier_end().filter(|_| !self.is_running());
         SavedInstance {
@@ -203,12 +200,12 @@ impl Known {
         }
     }
 
-    /// Takes in what is wanted now. An end that is under way has no more time than it would have if it began with this.
+    /// Applies an updated assignment. A shorter grace period also applies to a stop in progress.
     pub(super) fn take_order(&mut self, order: Assignment) {
         let before = std::mem::replace(&mut self.assignment, order);
-        // An order to remove an orphan knows nothing of the volumes that it has.
+        // An assignment that removes an orphan does not name its volumes.
         self.assignment.reservation = self.assignment.reservation.or(before.reservation);
-        // They come once, and are needed again if it ends while no scheduler answers.
+        // Secrets are sent only once, and a restart while disconnected needs them.
         if self.assignment.secrets.is_empty() && !self.assignment.stop {
             self.assignment.secrets = before.secrets;
         }
@@ -220,23 +217,22 @@ impl Known {
         }
     }
 
-    /// The engine was told to end the container.
+    /// Records that Docker was asked to stop the container.
     pub(super) fn stops(&mut self, now: Timestamp) {
         self.stopping = true;
         self.stop = Some(StopUnderWay { began_at: now, grace_ms: self.assignment.kill_grace_ms, kill_at: None });
     }
 
-    /// When the end that is under way is to be cut short, if it is.
+    /// Returns when to cut short the stop in progress, if at all.
     pub(super) fn kill_at(&self) -> Option<Timestamp> {
         self.stop.filter(|_| self.busy == Some(Next::Stop))?.kill_at
     }
 
-    /// Which instance.
     pub(super) const fn id(&self) -> InstanceId {
         self.assignment.instance
     }
 
-    /// What the cluster wants of it.
+    /// Returns the desired state.
     pub(super) const fn wanted(&self) -> Wanted {
         if self.assignment.stop {
             Wanted::Stop
@@ -245,7 +241,7 @@ impl Known {
         }
     }
 
-    /// What to do about it, time apart.
+    /// Returns the next action, ignoring retry delays.
     pub(super) fn next(&self) -> Next {
         let ran = self.ran || self.assignment.started || matches!(self.container, Some(Container::Exited(_)));
         let kept = self.kept.is_some() || !ran;
@@ -255,45 +251,44 @@ impl Known {
         }
     }
 
-    /// Whether its container runs.
     pub(super) const fn is_running(&self) -> bool {
         matches!(self.container, Some(Container::Running { .. }))
     }
 
-    /// What its health checks say together.
+    /// Returns the combined result of its health checks.
     pub(super) fn health(&self) -> Health {
         self.checks.as_ref().map_or(Health::Unknown, Checks::health)
     }
 
-    /// The health checks' definitions that it is to follow.
+    /// Returns the assigned health check definitions.
     fn check_specs(&self) -> &[HealthCheck] {
         self.assignment.spec.as_ref().map_or(&[], |it| &it.policy.health_checks)
     }
 
-    /// Whether it may be in discovery. One that nobody speaks of any more may not: whoever replaced it does not know that it
-    /// answers too. But one that a backup did not have was replaced by nobody.
+    /// Returns whether it may be registered for discovery. An orphan may not, since its replacement does not expect it
+    /// to serve too. The exception is an orphan missing from a backup, which was never replaced.
     pub(super) const fn is_found(&self) -> bool {
         (!self.orphan || self.unsaved) && !self.assignment.stop
     }
 
-    /// Whether requests may be sent to it.
+    /// Returns whether it may receive traffic.
     pub(super) fn is_serving(&self) -> bool {
         self.is_running() && self.is_found() && self.is_well()
     }
 
-    /// Whether its health checks, if it has any, let it serve.
+    /// Returns whether its health checks, if any, allow it to receive traffic.
     fn is_well(&self) -> bool {
         let forgiven = || self.checks.as_ref().is_some_and(Checks::are_forgiven);
         self.judged.is_empty() || self.health() == Health::Healthy || forgiven()
     }
 
-    /// Whether nothing but single failures keeps it from serving.
+    /// Returns whether only a single failed probe keeps it from receiving traffic.
     pub(super) fn missed_one(&self) -> bool {
         let missed = || self.checks.as_ref().is_some_and(Checks::missed_one);
         self.is_running() && self.is_found() && missed()
     }
 
-    /// What is to be told of it; nothing if nothing is known, or only that it is about to start.
+    /// Returns the state to report, or `None` if it is unknown or the instance is just about to start.
     pub(super) fn seen(&self) -> Option<Seen> {
         if self.orphan { None } else { self.looks() }
     }
@@ -319,14 +314,14 @@ impl Known {
         }
     }
 
-    /// What is told of it, when this is what is seen.
+    /// Builds the observation for this state.
     pub(super) fn observed(&self, seen: Seen) -> Observation {
         let trial = self.trial.as_ref().and_then(|it| it.checks.cause());
         let evidence = self.kept.as_ref().and_then(|it| it.evidence.clone());
         Observation { instance: self.id(), judged_by: self.judged_by, trial, seen, evidence }
     }
 
-    /// What is remembered of one that runs although nobody speaks of it any more.
+    /// Returns the data needed to adopt it, if it is a running orphan.
     pub(super) fn remembers(&self) -> Option<Remembered> {
         let runs = self.orphan && self.is_running() && self.assignment.spec.is_some();
         let mut seen = self.observed(self.looks().filter(|_| runs)?);
@@ -334,13 +329,13 @@ impl Known {
         Some(Remembered { assignment: self.assignment.clone(), seen })
     }
 
-    /// Its readiness check's definition, as long as it is to be asked.
+    /// Returns the readiness check's definition while it still has to run.
     fn readiness_spec(&self) -> Option<&ReadinessCheck> {
         let spec = self.assignment.spec.as_ref().filter(|_| self.is_running() && !self.readiness.ready)?;
         spec.policy.readiness_checks.first()
     }
 
-    /// Asks as it is to be asked now: from now on, as before, or not at all.
+    /// Starts, keeps or stops the readiness check to match the assignment.
     pub(super) fn redefine_asking(&mut self, now: Timestamp) {
         let same = |it: &Asking| self.readiness_spec() == Some(it.spec());
         if !self.asking.as_ref().is_some_and(same) {
@@ -348,8 +343,7 @@ impl Known {
         }
     }
 
-    /// Takes in new definitions of its checks. Who serves goes on being judged by what it passed, until it has passed
-    /// what it is asked now.
+    /// Applies new check definitions. A healthy instance keeps its old checks until it passes the new ones.
     pub(super) fn redefine_checks(&mut self, now: Timestamp) {
         self.redefine_asking(now);
         let specs = self.check_specs().to_vec();
@@ -365,7 +359,7 @@ impl Known {
         }
     }
 
-    /// Looks whether it has passed the health checks that it is told to follow; whether that is so.
+    /// Puts the trial checks into effect if they have passed for long enough. Returns whether it did.
     pub(super) fn passes_trial(&mut self, now: Timestamp) -> bool {
         let live_ms = self.assignment.min_live_ms;
         let Some(trial) = self.trial.as_mut() else { return false };
@@ -381,7 +375,7 @@ impl Known {
         passes
     }
 
-    /// When [`Known::passes_trial`] may turn, or another probe of the trial is due.
+    /// Returns when [`Known::passes_trial`] may change or the next trial probe is due.
     pub(super) fn trial_wakes_at(&self) -> Option<Timestamp> {
         let trial = self.trial.as_ref()?;
         let passes_at = trial.since.map(|it| it.plus_ms(self.assignment.min_live_ms));
@@ -395,7 +389,7 @@ impl Known {
         self.trial = None;
     }
 
-    /// Takes in what is there; returns its end, if that is what was seen.
+    /// Records the container's state. Returns the exit if it is new.
     pub(super) fn observe(&mut self, container: Container, now: Timestamp) -> Option<End> {
         let mut end = None;
         match &container {
@@ -409,13 +403,13 @@ impl Known {
                 }
                 self.checks = Some(Checks::new(&self.judged, now, &remembered, spread));
                 self.ran = true;
-                // What it leaves behind from now on is still to be kept.
+                // Diagnostics must be saved again after this run.
                 (self.last_answer, self.kept) = (None, None);
                 self.tries = 0;
                 self.message.clear();
             }
             Container::Exited(exit) => {
-                // What ends with its machine ends with its agent, whose next process finds it so at its first look.
+                // A host crash also kills the agent, so the next agent process sees the exit on its first observation.
                 let is_first_look = self.container.is_none() && self.tries == 0 && !self.stopping;
                 let is_cut_short = is_first_look && exit.code == Some(FOUND_DEAD) && !exit.rest;
                 let how = || if is_cut_short { cut_short() } else { end_of(exit, self.stopping) };
@@ -423,7 +417,7 @@ impl Known {
                 self.ran = true;
             }
             Container::Absent if self.was_wanted_running() => {
-                let message = "its container is gone, and Ekiden did not remove it".to_owned();
+                let message = "its container was removed outside Ekiden".to_owned();
                 end = Some(End { kind: EndKind::Vanished, exit_code: None, message });
             }
             Container::Running { .. } | Container::Created | Container::Absent => {}
@@ -446,8 +440,8 @@ impl Known {
         end
     }
 
-    /// Whether it has ended, shall run, and can be started as it was: with all that it had. Where there is no container of
-    /// it somebody else has removed it, or this is a copy of another machine's directory, and its volumes are not here.
+    /// Returns whether it has exited, should be running and can be restarted unchanged. A missing container rules that
+    /// out: it was removed externally, or the data directory was copied from another host and the volumes are not here.
     pub(super) fn may_go_on(&self) -> bool {
         let was_tried = self.again.is_some();
         let is_kept = match &self.container {
@@ -458,16 +452,16 @@ impl Known {
         let has_secrets = |it: &AppSpec| {
             it.run.secrets.is_empty() || it.run.secrets.keys().all(|it| self.assignment.secrets.contains_key(it))
         };
-        // One that never ran may be wrong in itself: that is for a scheduler to judge.
+        // An instance that never ran may be misconfigured. Leave that to the scheduler.
         let never = |it: &End| matches!((it.kind, it.exit_code), (EndKind::NotStarted, _) | (EndKind::Vanished, None));
         let has_run = self.ended.as_ref().is_some_and(|it| !never(it));
         let is_wanted = !self.assignment.stop && !self.orphan && !self.is_over;
-        // What a job has done, or tried to do, is not done again unasked.
+        // Never rerun a job without being told to.
         let spec = self.assignment.spec.as_deref().filter(|it| !it.policy.is_job());
         is_wanted && has_run && self.busy.is_none() && is_kept && spec.is_some_and(has_secrets)
     }
 
-    /// Is to be started again, as if it had never been; the sooner the longer it ran.
+    /// Schedules a restart, with exponential backoff if it keeps exiting soon after starting.
     pub(super) fn go_on(&mut self, now: Timestamp) {
         let Some(end) = self.ended.take() else { return };
         let before = self.again.take().filter(|it| now.since_ms(it.at) < SOUND_MS);
@@ -478,13 +472,14 @@ impl Known {
         (self.ran, self.stopping, self.assignment.started) = (false, false, false);
     }
 
-    /// How it had ended before it was started again, if it was. Whoever hears of its end hears of this one: it has run, and
-    /// its volumes have been written to.
+    /// Returns the exit before a local restart, if any. This is the exit to report, because it shows that the instance
+    /// ran and wrote to its volumes.
     pub(super) fn earlier_end(&self) -> Option<End> {
         self.again.as_ref().map(|it| it.end.clone())
     }
 
-    /// A scheduler answers again: what does not run by now has ended, and is for the cluster to replace.
+    /// Handles a reconnect: a locally restarted instance that is not running counts as exited, for the cluster to
+    /// replace.
     pub(super) fn is_heard_of(&mut self) {
         if let Some(again) = self.again.take()
             && !self.is_running()
@@ -493,20 +488,20 @@ impl Known {
         }
     }
 
-    /// Whether its container should be there, in the last anyone knows.
+    /// Returns whether its container is expected to exist.
     const fn was_wanted_running(&self) -> bool {
         !self.assignment.stop && self.ended.is_none() && (self.ran || self.assignment.started)
     }
 
-    /// An operation failed; it is tried again after a pause.
+    /// Schedules a retry after a failed operation.
     pub(super) fn pause(&mut self, now: Timestamp) {
         self.retry_at = now.plus_ms(AGAIN_MS.saturating_mul(1 << self.tries.min(10)).min(AGAIN_MAX_MS));
         self.tries = self.tries.saturating_add(1);
     }
 }
 
-/// The end of an instance whose machine stopped under it.
+/// Returns the exit of an instance whose host went down.
 fn cut_short() -> End {
-    let message = format!("found dead when its agent started, as after a power cut (exit code {FOUND_DEAD})");
+    let message = format!("found dead at agent startup, possibly after a power failure (exit code {FOUND_DEAD})");
     End { kind: EndKind::Vanished, exit_code: Some(FOUND_DEAD), message }
 }

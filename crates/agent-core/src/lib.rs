@@ -1,9 +1,8 @@
-//! The agent's half: what a scheduler and an agent tell each other, and what an agent decides.
+//! The agent's decision logic and its protocol with the scheduler.
 //!
-//! A scheduler sends [`Assignment`]s, an agent answers with [`Observation`]s. What an agent does about its
-//! assignments is decided here, pure: [`Agent`] takes an [`Input`] and the time, and leaves [`Output`]s to perform;
-//! [`next`] is the one place that decides about a container. `crates/agent` carries it out on a real Docker engine,
-//! the simulator on a made-up one.
+//! The scheduler sends [`Assignment`]s and the agent responds with [`Observation`]s. [`Agent`] is a pure state machine
+//! that turns an [`Input`] and the time into [`Output`]s, and [`next`] makes every decision about a container.
+//! `crates/agent` executes the outputs against Docker, and the simulator against a fake.
 
 mod dial;
 mod effect;

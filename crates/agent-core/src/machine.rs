@@ -1,4 +1,4 @@
-//! The agent as a machine: inputs and the time go in, outputs come out.
+//! The agent state machine. It consumes inputs and the current time and produces outputs.
 
 mod alone;
 mod doomed;
@@ -17,107 +17,108 @@ use model::protocol::{Assignment, Remembered};
 use model::{AppId, ClusterId, Gap, InstanceId, NodeId, Stranger, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// So long a container is at most kept from its stop signal until Consul has let go of it, milliseconds.
+/// Maximum time to wait for Consul deregistration before stopping a container.
 const LEAVE_WITHIN_MS: u64 = 1_000;
 
-/// So many removed instances are remembered, for containers that turn up too late.
+/// Number of removed instances to remember, in case their containers appear late.
 const MAX_GONE: usize = 256;
 
-/// Who an agent is.
+/// An agent's identity and configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
     /// The name of its node.
     pub node: NodeId,
-    /// Its own identity, as its directory has it: which node it is, whatever that is called.
+    /// The persistent identity from its data directory, independent of the node name.
     pub agent: u64,
-    /// Host name or address under which the node's ports are reached.
+    /// The host name or address at which the node's ports are reachable.
     pub address: String,
-    /// There is a Consul agent to tell.
+    /// Whether a Consul agent is configured.
     pub consul: bool,
-    /// From the moment at which Consul has let go of an instance to its stop signal, milliseconds: who resolved its
-    /// name just before gets an answer still.
+    /// Milliseconds between deregistration and the stop signal, so that clients that just resolved the instance still
+    /// get a response.
     pub drain_ms: u64,
 }
 
-/// How many instances there are in which condition.
+/// Instance counts by state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// On their way.
+    /// Starting.
     pub staging: u64,
     /// Running.
     pub running: u64,
-    /// Running and serving.
+    /// Running and able to receive traffic.
     pub serving: u64,
     /// To be stopped and removed.
     pub stopping: u64,
-    /// Ended; their containers stay until the cluster has them removed.
+    /// Exited. The containers stay until the cluster requests their removal.
     pub ended: u64,
-    /// Containers with our labels that nobody speaks of.
+    /// Containers with the cluster's labels but no assignment.
     pub quarantined: u64,
 }
 
-/// An instance that runs.
+/// A running instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Runs {
     /// Its app.
     pub app: AppId,
-    /// What it asks for, thousandths of a core; 0 where it is about to end.
+    /// Requested CPU in millicores, or 0 if it is stopping.
     pub cpu_milli: u64,
-    /// It ran before this agent's process did.
+    /// It was started before this agent process.
     pub adopted: bool,
 }
 
-/// All that an agent knows and decides. Performs nothing: whoever owns it feeds [`Agent::handle`], performs what
-/// [`Agent::drain`] returns, and comes back with the answers, at the latest at [`Agent::wake_at`].
+/// The agent state machine. It performs no I/O.
+///
+/// The owner passes inputs to [`Agent::handle`], executes the outputs from [`Agent::drain`] and feeds the results back.
+/// It must call again no later than [`Agent::wake_at`].
 #[derive(Clone, Debug)]
 pub struct Agent {
     settings: Settings,
     cluster: Option<ClusterId>,
     generation: u64,
     connected: bool,
-    /// Since when no scheduler answers; absent: one does.
+    /// When the agent lost contact with the scheduler. `None` while connected.
     alone_since: Option<Timestamp>,
-    /// What the cluster does not know, because it was restored.
+    /// History that the cluster lost in a restore.
     gaps: Vec<Gap>,
-    /// Counts operations and looks, so that an old look never hides a newer operation.
+    /// Orders operations and observations, so that a stale observation never overrides a newer operation.
     epoch: u64,
     instances: BTreeMap<InstanceId, Known>,
     gone: BTreeMap<InstanceId, Assignment>,
-    /// Containers that are listed, and of which no assignment speaks.
+    /// Listed containers that have no assignment.
     quarantined: BTreeMap<InstanceId, Stranger>,
-    /// The cluster has said since this process started what it wants of all its instances: what it did not speak of then
-    /// is nobody's.
+    /// A full assignment set has arrived since this process started, so anything missing from it is an orphan.
     spoken: bool,
-    /// It has said so on this connection.
+    /// A full assignment set has arrived on this connection.
     complete: bool,
-    /// What it was told, on this connection, of those that no assignment speaks of.
+    /// The orphans last reported on this connection, and when.
     strangers_told: Option<(Vec<Stranger>, Timestamp)>,
-    /// Who else of the cluster has entries at the node's Consul agent, and when that was told on this connection.
+    /// Other agents of the cluster with registrations at this node's Consul agent.
     writers: BTreeSet<Writer>,
     writers_told: Option<(BTreeSet<Writer>, Timestamp)>,
-    /// Which of them the cluster knows no more.
+    /// The writers that have left the cluster.
     gone_writers: Gone,
-    /// Reservations whose volumes are to be destroyed.
+    /// Reservations whose volumes must be destroyed.
     doomed: BTreeMap<InstanceId, Doomed>,
     engine: Engine,
     reporter: Reporter,
-    /// Why something else that it needs does not answer.
+    /// Why a dependency other than Docker is unavailable.
     tied: Option<String>,
-    /// Why Consul cannot be told.
+    /// Why Consul cannot be updated.
     mute: Option<String>,
-    /// What was last said of both: why new instances would not start, and why they would not be found.
+    /// The last reported reasons why new instances cannot start and cannot be registered.
     degraded: [Option<String>; 2],
     revision: u64,
     wish: Option<Wish>,
     wish_stale: bool,
-    /// The wish is published again even if it says the same: it is now decided at a generation that can be trusted.
+    /// Publish the registrations even if unchanged, because they now have a trusted generation.
     republish: bool,
     dirty: BTreeSet<InstanceId>,
     outputs: Vec<Output>,
 }
 
 impl Agent {
-    /// An agent that remembers what it kept.
+    /// Creates an agent from its saved state.
     pub fn new(settings: Settings, saved: Saved) -> Self {
         let known = |it: SavedInstance| (it.assignment.instance, Known::remembered(it));
         Self {
@@ -152,7 +153,7 @@ impl Agent {
         }
     }
 
-    /// What to keep on disk.
+    /// Returns the state to persist.
     pub fn saved(&self) -> Saved {
         Saved {
             cluster: self.cluster,
@@ -162,17 +163,17 @@ impl Agent {
         }
     }
 
-    /// The newest generation of assignments that was taken in.
+    /// Returns the newest assignment generation accepted.
     pub const fn generation(&self) -> u64 {
         self.generation
     }
 
-    /// The cluster served, if any.
+    /// Returns the cluster that the agent belongs to, if any.
     pub const fn cluster(&self) -> Option<ClusterId> {
         self.cluster
     }
 
-    /// Takes an input in. `now` is the agent's own clock: it never goes back.
+    /// Handles an input. `now` must come from a monotonic clock.
     pub fn handle(&mut self, input: Input, now: Timestamp) {
         match input {
             Input::Restored { gaps } => self.gaps = gaps,
@@ -217,12 +218,12 @@ impl Agent {
         self.settle(now);
     }
 
-    /// What is to be performed since the last call, in order.
+    /// Returns the outputs produced since the last call, in order.
     pub fn drain(&mut self) -> Vec<Output> {
         std::mem::take(&mut self.outputs)
     }
 
-    /// When [`Input::Tick`] is due, if nothing else comes before.
+    /// Returns when the next [`Input::Tick`] is due.
     pub fn wake_at(&self) -> Option<Timestamp> {
         self.cluster?;
         let kills = self.instances.values().filter_map(Known::kill_at);
@@ -247,17 +248,17 @@ impl Agent {
             .min()
     }
 
-    /// Every instance that it was told of and has not forgotten.
+    /// Returns all tracked instances.
     pub fn instances(&self) -> impl Iterator<Item = InstanceId> {
         self.instances.keys().copied()
     }
 
-    /// What it remembers of containers that run, and that no assignment covers any more.
+    /// Returns the saved assignments of running orphans.
     pub fn remembered(&self) -> Vec<Remembered> {
         self.instances.values().filter_map(Known::remembers).collect()
     }
 
-    /// Those whose containers run.
+    /// Returns the running instances.
     pub fn running(&self) -> impl Iterator<Item = (InstanceId, Runs)> {
         self.instances.values().filter(|it| it.is_running()).map(|it| {
             let cpu_milli = it.assignment.spec.as_ref().map_or(0, |it| it.run.resources.cpu_milli);
@@ -265,7 +266,7 @@ impl Agent {
         })
     }
 
-    /// How many instances there are in which condition.
+    /// Counts instances by state.
     pub fn counts(&self) -> Counts {
         let mut counts = Counts { quarantined: self.quarantined.len() as u64, ..Counts::default() };
         for known in self.instances.values() {

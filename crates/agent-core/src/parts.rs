@@ -1,15 +1,15 @@
-//! The first set of assignments of a connection, which may come in parts.
+//! Reassembles the initial assignment set of a connection, which may span several messages.
 //!
-//! Whoever took a part for the whole would take all other instances for orphans.
+//! Treating a partial set as complete would turn all other instances into orphans.
 
 use super::Input;
 use model::InstanceId;
 use model::protocol::Assignment;
 
-/// What has come over one connection. Begin anew with each.
+/// Collects the assignment messages of one connection. Create a new one per connection.
 #[derive(Clone, Debug, Default)]
 pub struct Parts {
-    /// The first set is there.
+    /// The initial set is complete.
     complete: bool,
     /// The generation of the parts so far.
     begun: Option<u64>,
@@ -19,7 +19,7 @@ pub struct Parts {
 }
 
 impl Parts {
-    /// Takes one [`model::protocol::ToAgent::Assign`] in; returns what the agent is to be given, once it is whole.
+    /// Adds a [`model::protocol::ToAgent::Assign`] message. Returns the agent's input once the set is complete.
     pub fn take(
         &mut self,
         generation: u64,
@@ -32,7 +32,7 @@ impl Parts {
             return Some(Input::Assigned { generation, assignments, forget, destroy, complete: false });
         }
         if self.begun.is_some_and(|it| it != generation) {
-            // Not of one moment: together they would be a set that never was.
+            // Parts from different generations would form an inconsistent set.
             *self = Self::default();
         }
         self.begun = Some(generation);
@@ -74,16 +74,16 @@ mod tests {
     }
 
     #[test]
-    fn the_first_set_is_whole_or_it_is_not_there() {
+    fn withholds_initial_set_until_complete() {
         let mut parts = Parts::default();
         assert_eq!(part(&mut parts, 5, 1, true), None);
         assert_eq!(part(&mut parts, 5, 2, true), None);
         assert_eq!(part(&mut parts, 5, 3, false), Some((vec![instance(1), instance(2), instance(3)], true)));
-        assert_eq!(part(&mut parts, 6, 4, false), Some((vec![instance(4)], false)), "what follows is news");
+        assert_eq!(part(&mut parts, 6, 4, false), Some((vec![instance(4)], false)), "later messages are incremental");
     }
 
     #[test]
-    fn parts_of_two_moments_make_no_set() {
+    fn discards_parts_of_older_generation() {
         let mut parts = Parts::default();
         assert_eq!(part(&mut parts, 5, 1, true), None);
         assert_eq!(part(&mut parts, 6, 2, true), None);

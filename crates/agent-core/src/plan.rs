@@ -1,81 +1,82 @@
-//! What an agent does next about one container: the decision, whole.
+//! The agent's decision table for one container.
 //!
-//! | wanted | absent | created | running | exited |
+//! | desired | absent | created | running | exited |
 //! |---|---|---|---|---|
-//! | run, not started yet | start | start | – | keep, remove |
-//! | run, was started, or has ended | – | keep, remove | – | keep |
-//! | stop | – | keep, remove | stop | keep, remove |
+//! | run, not started yet | start | start | – | save, remove |
+//! | run, started or exited | – | save, remove | – | save |
+//! | stop | – | save, remove | stop | save, remove |
 //!
-//! What a container that ran left behind is kept before anything else is done about its end: it is removed only after
-//! that. Nothing is done where nothing is known of the container. Only an explicit stop ends a running one; one that ended
-//! by itself stays, with its logs, until the cluster orders its removal. A pod lives and dies as one: where one of its
-//! containers has ended the others are stopped, whatever is wanted, and where one was never made the others are removed
-//! with it.
+//! "Save" stores the diagnostics of a container that ran, and always precedes removal. The agent does nothing while a
+//! container's state is unknown. Only an explicit stop ends a running container. One that exited on its own stays, with
+//! its logs, until the cluster requests its removal.
+//!
+//! A pod is treated as a unit. If one container exits, the others are stopped regardless of the desired state. If one
+//! was never created, the others are removed.
 
 use model::{End, EndKind, signal};
 
-/// What the cluster wants of an instance.
+/// The desired state of an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wanted {
-    /// It shall run.
+    /// It should be running.
     Run {
-        /// It was seen running, or has ended: it is not started (again).
+        /// It has already run or exited, so it must not be started.
         over: bool,
     },
-    /// It shall end and its container be removed.
+    /// It should be stopped and its container removed.
     Stop,
 }
 
-/// What is known of a container.
+/// The observed state of a container.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Container {
-    /// There is none of this name.
+    /// No container has this name.
     Absent,
-    /// It was made and never started.
+    /// Created but never started.
     Created,
-    /// It runs.
+    /// Running.
     Running {
-        /// Its own address, where it has one.
+        /// The container's IP address, if any.
         ip: Option<String>,
-        /// Its own IPv6 address, where it has one.
+        /// The container's IPv6 address, if any.
         ipv6: Option<String>,
     },
-    /// It has ended.
+    /// Exited.
     Exited(Exit),
 }
 
-/// How a container ended, as Docker tells it.
+/// A container's exit status as reported by Docker.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Exit {
     /// The exit code.
     pub code: Option<i64>,
-    /// The kernel ended it for want of memory.
+    /// The kernel's OOM killer ended it.
     pub out_of_memory: bool,
-    /// Docker's own remark; mostly empty.
+    /// Docker's error message, usually empty.
     pub error: String,
-    /// Which container of a pod it was, the first to end; empty for an app.
+    /// The first container of a pod to exit. Empty for an app.
     pub container: String,
-    /// Other containers of the pod still run: they are to end.
+    /// Other containers of the pod are still running and must be stopped.
     pub rest: bool,
 }
 
-/// What to do about a container.
+/// The next action on a container.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Next {
-    /// Nothing: all is as it should be, or not known.
+    /// It is in the desired state, or its state is unknown.
     Nothing,
-    /// Make and start it.
+    /// Create and start it.
     Start,
-    /// End it, politely at first.
+    /// Stop it gracefully.
     Stop,
-    /// Keep what it left behind.
+    /// Save its diagnostics.
     Keep,
     /// Remove it.
     Remove,
 }
 
-/// Decides what to do about a container; `None` is one of which nothing is known (INV-F2). `kept`: what it left behind
-/// is safe, or it never ran.
+/// Chooses the next action. `container` is `None` if the state is unknown, which never causes an action. `kept` is true
+/// if the diagnostics are saved or the container never ran.
 pub const fn next(wanted: Wanted, container: Option<&Container>, kept: bool) -> Next {
     let Some(container) = container else { return Next::Nothing };
     match (wanted, container) {
@@ -86,7 +87,7 @@ pub const fn next(wanted: Wanted, container: Option<&Container>, kept: bool) -> 
         {
             Next::Keep
         }
-        // A failed start leaves a container behind that never ran (INV-D4).
+        // Clean up the container left by a failed start.
         (_, Container::Created)
         | (Wanted::Stop | Wanted::Run { over: false }, Container::Exited(Exit { rest: false, .. })) => Next::Remove,
         (Wanted::Stop, Container::Running { .. }) | (_, Container::Exited(Exit { rest: true, .. })) => Next::Stop,
@@ -96,16 +97,16 @@ pub const fn next(wanted: Wanted, container: Option<&Container>, kept: bool) -> 
     }
 }
 
-/// How an instance ended whose container exited; `stopped` if that is what the agent wanted.
+/// Classifies an exit. `stopped` is true if the agent stopped the container.
 pub fn end_of(exit: &Exit, stopped: bool) -> End {
     let (kind, mut message) = match exit.code {
         _ if stopped => (EndKind::Killed, "stopped by Ekiden".to_owned()),
         _ if exit.out_of_memory => {
-            (EndKind::OutOfMemory, "killed by the kernel: the container took more memory than its limit".to_owned())
+            (EndKind::OutOfMemory, "killed by the kernel: the container exceeded its memory limit".to_owned())
         }
         Some(0) => (EndKind::Finished, "exited with code 0".to_owned()),
         Some(code) => (EndKind::Failed, format!("exited with code {code}{}", in_words(code))),
-        None => (EndKind::Failed, "ended, and Docker does not know how".to_owned()),
+        None => (EndKind::Failed, "exited with unknown status".to_owned()),
     };
     if !stopped && !exit.container.is_empty() {
         message = format!("container {}: {message}", exit.container);
@@ -116,7 +117,7 @@ pub fn end_of(exit: &Exit, stopped: bool) -> End {
     End { kind, exit_code: exit.code, message }
 }
 
-/// What an exit code says by convention.
+/// Describes the conventional meaning of an exit code.
 fn in_words(code: i64) -> String {
     match (code, signal(code)) {
         (126, _) => " (the command cannot be executed)".to_owned(),
@@ -131,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_case_has_its_decision() {
+    fn follows_decision_table() {
         use Next::{Keep, Nothing, Remove, Start, Stop};
         let running = Container::Running { ip: None, ipv6: None };
         let exited = Container::Exited(Exit::default());
@@ -149,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn where_one_container_of_a_pod_has_ended_the_others_are_stopped() {
+    fn stops_pod_when_one_container_exits() {
         let exit = Exit { code: Some(3), container: "log".into(), rest: true, ..Exit::default() };
         let pod = Container::Exited(exit.clone());
         for wanted in [Wanted::Run { over: false }, Wanted::Run { over: true }, Wanted::Stop] {
@@ -160,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn ends_say_what_happened() {
+    fn describes_exits() {
         let exit = |code, out_of_memory| Exit { code, out_of_memory, ..Exit::default() };
         for (exit, stopped, kind, message) in [
             (exit(Some(0), false), false, EndKind::Finished, "exited with code 0"),
@@ -170,10 +171,10 @@ mod tests {
                 exit(Some(137), true),
                 false,
                 EndKind::OutOfMemory,
-                "killed by the kernel: the container took more memory than its limit",
+                "killed by the kernel: the container exceeded its memory limit",
             ),
             (exit(Some(143), false), true, EndKind::Killed, "stopped by Ekiden"),
-            (exit(None, false), false, EndKind::Failed, "ended, and Docker does not know how"),
+            (exit(None, false), false, EndKind::Failed, "exited with unknown status"),
         ] {
             let end = end_of(&exit, stopped);
             assert_eq!((end.kind, end.message.as_str(), end.exit_code), (kind, message, exit.code));

@@ -1,42 +1,42 @@
-//! Several containers of one instance as the one that the rest of the agent knows.
+//! Combines the states of an instance's containers into one.
 //!
 //! | the pod's containers | the instance |
 //! |---|---|
-//! | none is there | absent |
-//! | one has ended, or the network container is gone | exited, as the first that ended; the others are to end |
-//! | all run | running |
-//! | anything else: some are not made or not started | created |
+//! | none exists | absent |
+//! | one exited, or the network container is gone | exited, with the first exit's status; the others must stop |
+//! | all are running | running |
+//! | otherwise (some not created or not started) | created |
 
 use super::{Container, Exit, Listed, Listing, Maker};
 use model::InstanceId;
 use std::collections::BTreeMap;
 
-/// One container of an instance, by its labels.
+/// One container of an instance, identified by its labels.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Part {
-    /// Which one.
+    /// Its role in the instance.
     pub role: Role,
-    /// What is there of it. How it ended need not be known.
+    /// Its state. The exit status may be unknown.
     pub container: Container,
-    /// When it ended, as Docker tells it (RFC 3339, UTC); empty if it did not, or that is not known.
+    /// Its exit time from Docker (RFC 3339, UTC). Empty if it has not exited or the time is unknown.
     pub ended_at: String,
 }
 
-/// Which container of an instance it is.
+/// A container's role in its instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// An app's only one.
+    /// The only container of an app.
     Sole,
-    /// The one whose network the others of a pod share.
+    /// The container that holds a pod's shared network.
     Network {
-        /// The others' names, in the user's order.
+        /// The names of the other containers, in definition order.
         members: Vec<String>,
     },
-    /// One that the user named.
+    /// A user-defined container of a pod.
     Member(String),
 }
 
-/// All containers of one instance as one.
+/// Combines the states of an instance's containers.
 pub fn fold(parts: &[Part]) -> Container {
     if let Some(sole) = parts.iter().find(|it| it.role == Role::Sole) {
         return sole.container.clone();
@@ -65,11 +65,11 @@ pub fn fold(parts: &[Part]) -> Container {
     }
     match network {
         Container::Exited(exit) => {
-            let error = "the container that holds the pod's network ended".to_owned();
+            let error = "the pod's network container exited".to_owned();
             Container::Exited(Exit { error, rest, ..exit.clone() })
         }
         Container::Absent if rest => {
-            let error = "the container that holds the pod's network is gone".to_owned();
+            let error = "the pod's network container is gone".to_owned();
             Container::Exited(Exit { error, rest, ..Exit::default() })
         }
         Container::Running { .. }
@@ -83,7 +83,7 @@ pub fn fold(parts: &[Part]) -> Container {
     }
 }
 
-/// The engine's list, one entry for each instance.
+/// Combines Docker's container list into one entry per instance.
 pub fn fold_list(parts: Vec<(InstanceId, Maker, Part)>) -> Vec<Listed> {
     let mut instances: BTreeMap<InstanceId, (Maker, Vec<Part>)> = BTreeMap::new();
     for (instance, maker, part) in parts {
@@ -101,7 +101,7 @@ pub fn fold_list(parts: Vec<(InstanceId, Maker, Part)>) -> Vec<Listed> {
     instances.into_iter().filter_map(listed).collect()
 }
 
-/// A moment as something that sorts: Docker leaves zeros at the end of the fraction out. An unknown one is the last.
+/// Returns a sort key for a Docker timestamp, which omits trailing zeros in the fraction. Unknown times sort last.
 fn moment(text: &str) -> (bool, &str, u64) {
     let text = text.trim_end_matches('Z');
     let (seconds, fraction) = text.split_once('.').unwrap_or((text, ""));
@@ -132,15 +132,15 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_runs_when_all_run_and_ends_when_one_does() {
+    fn pod_runs_when_all_run_and_exits_when_one_does() {
         use Container::{Absent, Created};
         let ended = |container: &str, code: Option<i64>, error: &str, rest: bool| {
             let (container, error) = (container.to_owned(), error.to_owned());
             Container::Exited(Exit { code, error, container, rest, ..Exit::default() })
         };
         let up = || running("172.17.0.2");
-        let no_network = "the container that holds the pod's network is gone";
-        let dead_network = "the container that holds the pod's network ended";
+        let no_network = "the pod's network container is gone";
+        let dead_network = "the pod's network container exited";
         for (what, parts, expect) in [
             ("nothing", vec![], Absent),
             ("all of it gone", vec![network(Absent), member("web", Absent)], Absent),
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_end_is_the_pods() {
+    fn pod_reports_first_exit() {
         for (web, log, first) in [
             ("2026-11-21T09:00:00.1Z", "2026-11-21T09:00:00.09Z", "log"),
             ("2026-11-21T09:00:00.1Z", "2026-11-21T09:00:00.123456789Z", "web"),
@@ -186,14 +186,14 @@ mod tests {
         ] {
             let at = |name, ended_at: &str| Part { ended_at: ended_at.into(), ..member(name, exited(1)) };
             let Container::Exited(exit) = fold(&[network(exited(137)), at("web", web), at("log", log)]) else {
-                panic!("it has ended")
+                panic!("expected an exit")
             };
             assert_eq!(exit.container, first, "{web} {log}");
         }
     }
 
     #[test]
-    fn the_list_has_each_instance_once() {
+    fn lists_each_instance_once() {
         let id = |n| InstanceId::derive(ClusterId(7), 1, n);
         let sole = |container| Part { role: Role::Sole, ..network(container) };
         let parts = vec![

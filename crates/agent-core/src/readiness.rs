@@ -1,18 +1,18 @@
-//! Whether a new instance is ready to take an old one's place: when to ask, and what the answers mean.
+//! Schedules and evaluates readiness checks, which decide when a new instance may replace an old one.
 //!
-//! The rules are Marathon's (RAML `ReadinessCheck`): asked each interval while it runs, until one answer has one of the
-//! wanted codes; from then on it is ready for ever. So that deploys are fast it is asked at once and then after 100,
-//! 200, 400 ms and so on, up to its interval.
+//! The rules follow Marathon (RAML `ReadinessCheck`): probe at each interval until a response has an accepted status
+//! code, after which the instance stays ready. To speed up deployments, the first probe runs immediately and the next
+//! after 100, 200, 400 ms and so on, up to the interval.
 
 use model::{Readiness, ReadinessCheck, ReadinessResponse, Timestamp};
 
-/// The pause after the first answer that was none, milliseconds; doubles from there.
+/// Delay after the first failed probe. Doubles after each failure.
 const FIRST_PAUSE_MS: u64 = 100;
 
-/// How long after its deadline an answer is awaited, milliseconds; then the instance counts as never asked.
+/// How long to wait for a result after a probe's deadline before discarding the probe.
 const ANSWER_MARGIN_MS: u64 = 5_000;
 
-/// The readiness check of one running instance that has not said yet that it is ready.
+/// The readiness check of a running instance that is not ready yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Asking {
     spec: ReadinessCheck,
@@ -22,17 +22,15 @@ pub(super) struct Asking {
 }
 
 impl Asking {
-    /// Asks from now on.
     pub(super) fn new(spec: &ReadinessCheck, now: Timestamp) -> Self {
         Self { spec: spec.clone(), due: now, asked_until: None, pause_ms: FIRST_PAUSE_MS }
     }
 
-    /// What is asked.
     pub(super) const fn spec(&self) -> &ReadinessCheck {
         &self.spec
     }
 
-    /// Whether to ask now; if so, the question is under way until [`Asking::answered`].
+    /// Returns whether a probe is due. If so, it stays in progress until [`Asking::answered`].
     pub(super) fn is_due(&mut self, now: Timestamp) -> bool {
         if self.asked_until.is_some_and(|until| now > until) {
             self.asked_until = None;
@@ -45,12 +43,12 @@ impl Asking {
         due
     }
 
-    /// When [`Asking::is_due`] turns.
+    /// Returns when [`Asking::is_due`] must be called next.
     pub(super) fn wake_at(&self) -> Timestamp {
         self.asked_until.map_or(self.due, |until| until.plus_ms(1))
     }
 
-    /// What is known after this answer; `Err` is none at all, and leaves the last one to be shown.
+    /// Records a result and returns the new readiness. `Err` keeps the previous response for display.
     pub(super) fn answered(
         &mut self,
         answer: Result<ReadinessResponse, String>,
@@ -90,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_wanted_code_means_ready_and_the_last_answer_is_kept_where_wanted() {
+    fn requires_accepted_code_and_keeps_response_if_configured() {
         let before = Readiness { ready: false, response: Some(Box::new(response(503))) };
         let away = || Err("refused".to_owned());
         for (keep, answer, ready, kept) in [
@@ -110,14 +108,14 @@ mod tests {
     }
 
     #[test]
-    fn it_is_asked_at_once_then_at_growing_pauses_then_each_interval() {
+    fn probes_immediately_then_backs_off_to_interval() {
         let mut asking = Asking::new(&check(false), START);
         let mut asked = Vec::new();
         let mut now = START;
         while now <= START.plus_ms(9_000) {
             if asking.is_due(now) {
                 asked.push(now.since_ms(START));
-                assert!(!asking.is_due(now), "one question at a time");
+                assert!(!asking.is_due(now), "one probe at a time");
                 asking.answered(Err("refused".into()), &Readiness::default(), now);
             }
             now = asking.wake_at();
@@ -126,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn a_question_without_an_answer_is_asked_again() {
+    fn retries_lost_probe() {
         let mut asking = Asking::new(&check(false), START);
         assert!(asking.is_due(START));
         let again = asking.wake_at();

@@ -1,78 +1,72 @@
-//! What was told to the scheduler: the last value wins, nothing queues.
+//! Builds reports for the scheduler. Only the latest state of each instance is sent; nothing is queued.
 
 use model::protocol::{Observation, Seen};
 use model::protocol::{bound_observation, weight};
 use model::{InstanceId, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A report that is not acknowledged for so long was lost with its leader, milliseconds.
+/// A report that is not acknowledged in this time is assumed lost with its leader.
 const ACKNOWLEDGED_WITHIN_MS: u64 = 10_000;
 
-/// No report has more observations; the rest follows in the next.
+/// Maximum observations per report. The rest go in the next one.
 const MAX_OBSERVATIONS: usize = 1_000;
 
-/// Nor more bytes than this and one observation: it must fit into one command, of 1 MiB.
+/// A report may exceed this size by at most one observation. It must fit in a 1 MiB command.
 const MAX_BYTES: usize = 256 << 10;
 
-/// What was told on this connection, and what is still to be told.
+/// Tracks what has been and still must be reported on this connection.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reporter {
     connected: bool,
     sequence: u64,
-    /// The report under way: one at a time, so that changes meanwhile go together in the next.
+    /// The report in flight. There is only one at a time, so later changes are batched.
     awaited: Option<(u64, Timestamp)>,
     told: BTreeMap<InstanceId, Observation>,
     pending: BTreeSet<InstanceId>,
-    /// Reservations whose volumes were destroyed; told until a scheduler has it in the log.
+    /// Reservations whose volumes were destroyed. Reported until acknowledged.
     destroyed: BTreeSet<InstanceId>,
-    /// Those of the report under way.
+    /// The destroyed reservations in the report in flight.
     told_destroyed: Vec<InstanceId>,
-    /// The instances whose ends it tells.
+    /// The exited instances in the report in flight.
     told_ends: Vec<InstanceId>,
 }
 
-/// What a report says.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Report {
-    /// Counts the reports of this connection.
     pub(super) sequence: u64,
-    /// What was seen.
     pub(super) observations: Vec<Observation>,
     /// Reservations whose volumes were destroyed.
     pub(super) destroyed: Vec<InstanceId>,
 }
 
 impl Reporter {
-    /// A connection begins: everything is told again.
+    /// Starts a new connection, on which everything is reported again.
     pub(super) fn connected(&mut self, instances: impl Iterator<Item = InstanceId>) {
         let destroyed = std::mem::take(&mut self.destroyed);
         *self = Self { connected: true, pending: instances.collect(), destroyed, ..Self::default() };
     }
 
-    /// The connection ended.
     pub(super) fn disconnected(&mut self) {
         *self = Self { destroyed: std::mem::take(&mut self.destroyed), ..Self::default() };
     }
 
-    /// The volumes of a reservation were destroyed.
     pub(super) fn destroyed(&mut self, reservation: InstanceId) {
         self.destroyed.insert(reservation);
     }
 
-    /// Something about the instance may be news.
+    /// Marks an instance as possibly changed.
     pub(super) fn changed(&mut self, instance: InstanceId) {
         if self.connected {
             self.pending.insert(instance);
         }
     }
 
-    /// The instance is no longer spoken of.
     pub(super) fn forget(&mut self, instance: InstanceId) {
         self.told.remove(&instance);
         self.pending.remove(&instance);
     }
 
-    /// A report is in the log; returns the instances whose ends it has told.
+    /// Handles an acknowledgement. Returns the instances whose exits were in the report.
     pub(super) fn acknowledged(&mut self, sequence: u64) -> Vec<InstanceId> {
         if self.awaited.is_none_or(|(awaited, _)| awaited > sequence) {
             return Vec::new();
@@ -89,12 +83,12 @@ impl Reporter {
         self.awaited.is_some_and(|(_, until)| until <= now)
     }
 
-    /// When [`Reporter::is_overdue`] turns.
+    /// Returns when the report in flight becomes overdue.
     pub(super) fn wake_at(&self) -> Option<Timestamp> {
         self.awaited.map(|(_, until)| until)
     }
 
-    /// The next report, if there is news and none is under way.
+    /// Returns the next report, if there are changes and none is in flight.
     pub(super) fn take(
         &mut self,
         observe: impl Fn(InstanceId) -> Option<Observation>,

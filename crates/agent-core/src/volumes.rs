@@ -1,15 +1,15 @@
-//! Where an instance's own directories are: inside its containers, and on the node.
+//! Volume paths in containers and on the node.
 //!
-//! On the node each volume is one directory of its own, beside the others and never below another one: nothing that a
-//! container can write to leads to something that is mounted or written later.
+//! On the node, volumes are sibling directories and never nested. A container therefore cannot write to any path that
+//! the agent later mounts or writes to.
 
 use std::path::{Component, Path};
 
 /// Where the sandbox is mounted, as in Mesos; `$MESOS_SANDBOX`.
 pub const SANDBOX: &str = "/mnt/mesos/sandbox";
 
-/// Where a volume is mounted: its path, or, without a leading slash, that in the sandbox. Nothing if it would be
-/// elsewhere, or be the root or the sandbox itself.
+/// Returns a volume's mount point. Relative paths are resolved in the sandbox. Returns `None` for invalid or escaping
+/// paths, the root and the sandbox itself.
 pub fn mount_point(container_path: &str) -> Option<String> {
     let plain = |it: Component<'_>| matches!(it, Component::RootDir | Component::Normal(_));
     let path = Path::new(container_path);
@@ -21,8 +21,8 @@ pub fn mount_point(container_path: &str) -> Option<String> {
     if whole == Path::new(SANDBOX) { None } else { whole.to_str().map(str::to_owned) }
 }
 
-/// A text as the name of one directory: what is neither letter nor digit nor `-`, `_`, `.` is written `%2f`; so is a
-/// dot at the beginning.
+/// Encodes `text` as a directory name. Percent-encodes a leading dot and everything except letters, digits, `-`, `_`
+/// and `.`.
 pub fn dir_name(text: &str) -> String {
     let mut name = String::with_capacity(text.len());
     for byte in text.bytes() {
@@ -37,19 +37,19 @@ pub fn dir_name(text: &str) -> String {
     name
 }
 
-/// What to do about the directory of a persistent volume, before an instance gets it.
+/// How to prepare a persistent volume's directory for an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fate {
-    /// It is there.
+    /// It exists.
     Use,
-    /// It never was: an empty one is made.
+    /// It never existed, so create it.
     Make,
-    /// It was there once, and is not: the data are lost, or their disk is not mounted. Nobody starts on an empty one
-    /// as if nothing had happened.
+    /// It existed and is now missing: the data is lost or its disk is not mounted. An instance must not silently start
+    /// on an empty volume.
     Lost,
 }
 
-/// What to do about the directory of a persistent volume; `made` is whether the agent has noted that it once made it.
+/// Decides how to prepare a persistent volume's directory. `made` is true if the agent has a record of creating it.
 pub const fn fate(made: bool, is_there: bool) -> Fate {
     match (made, is_there) {
         (_, true) => Fate::Use,
@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn volumes_are_mounted_where_they_say_or_in_the_sandbox() {
+    fn resolves_mount_points() {
         for (path, expect) in [
             ("/data", Some("/data")),
             ("/var/lib/db/", Some("/var/lib/db/")),
@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn every_text_is_one_directory_and_no_two_the_same() {
+    fn directory_names_are_safe_and_unique() {
         let texts = ["data", "/data", "/data/sub", "/data%2fsub", "a b", "..", ".", ".hidden", "/ä", "A", "a"];
         let names: Vec<String> = texts.iter().map(|it| dir_name(it)).collect();
         assert_eq!(names[..4], ["data", "%2fdata", "%2fdata%2fsub", "%2fdata%252fsub"]);
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_there_once_is_not_made_again() {
+    fn does_not_recreate_lost_volume() {
         for (made, is_there, expect) in
             [(false, false, Fate::Make), (false, true, Fate::Use), (true, true, Fate::Use), (true, false, Fate::Lost)]
         {

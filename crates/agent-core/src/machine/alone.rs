@@ -1,19 +1,19 @@
-//! What an agent does while no scheduler answers (INV-F9): what has ended is started again, as it was last ordered.
+//! Restarts exited instances from their last assignment while no scheduler is reachable.
 //!
-//! A scheduler would start another instance in its place, perhaps elsewhere. So nobody is started again of whose end one
-//! is known to have heard, and none before it is clear that this is no change of the leader. When one answers again it is
-//! told what runs, as if it had never ended; what it has replaced meanwhile it has stopped.
+//! A scheduler would replace an exited instance, possibly on another node. So the agent never restarts an instance
+//! whose exit the cluster has acknowledged, and it waits long enough to rule out a leader election. After reconnecting,
+//! it reports restarted instances as running. The scheduler stops any that it has replaced in the meantime.
 
 use super::Agent;
 use crate::known::Known;
 use crate::{Note, Output};
 use model::Timestamp;
 
-/// So long nobody must have answered, milliseconds. Leaders change in less, and a node is given up by then.
+/// How long the agent must be disconnected first. An election takes less, and the node has been marked lost by then.
 const ALONE_MS: u64 = 15_000;
 
 impl Agent {
-    /// Has those started again whose end nobody has heard of.
+    /// Restarts exited instances whose exit the cluster has not acknowledged.
     pub(super) fn go_on_alone(&mut self, now: Timestamp) {
         if self.connected || self.cluster.is_none() {
             self.alone_since = None;
@@ -31,7 +31,7 @@ impl Agent {
         }
     }
 
-    /// When [`Agent::go_on_alone`] has something to do.
+    /// Returns when [`Agent::go_on_alone`] has work to do.
     pub(super) fn goes_on_at(&self) -> Option<Timestamp> {
         let since = self.alone_since.filter(|_| self.engine.listed && self.instances.values().any(Known::may_go_on))?;
         Some(since.plus_ms(ALONE_MS))

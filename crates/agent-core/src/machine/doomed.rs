@@ -1,23 +1,20 @@
-//! Volumes that are to be destroyed: only on an explicit order, and never while a container still has them.
+//! Volume deletion. It requires an explicit request and waits until no container uses the volumes.
 
 use super::Agent;
 use crate::known::Known;
 use crate::{Container, Note, Output};
 use model::{InstanceId, Timestamp};
 
-/// The pause before a destruction that failed, or has to wait, is tried again, milliseconds; doubles up to
-/// [`AGAIN_MAX_MS`].
+/// Delay before retrying a failed or blocked deletion. Doubles up to [`AGAIN_MAX_MS`].
 const AGAIN_MS: u64 = 500;
 
-/// The longest such pause, milliseconds.
 const AGAIN_MAX_MS: u64 = 30_000;
 
-/// A reservation whose volumes are to be destroyed.
+/// A reservation whose volumes must be destroyed.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Doomed {
-    /// It is being done.
+    /// The deletion is in progress.
     pub(super) busy: bool,
-    /// Not before this.
     pub(super) retry_at: Timestamp,
     tries: u32,
 }
@@ -31,15 +28,16 @@ impl Doomed {
 }
 
 impl Agent {
-    /// Takes in the order to destroy.
+    /// Queues the reservations' volumes for deletion.
     pub(super) fn doom(&mut self, reservations: &[InstanceId]) {
         for reservation in reservations {
             self.doomed.entry(*reservation).or_default();
         }
     }
 
-    /// Whether an instance may begin on its volumes. On such that are to go it would lose what it writes; and two that write
-    /// to the same spoil it, which is about to happen where the cluster does not know the first: it was restored, say.
+    /// Returns whether an instance may start on its volumes. It would lose data on volumes queued for deletion, and
+    /// corrupt volumes that another instance is writing to. The latter can happen when the cluster does not know the
+    /// other instance, such as after a restore.
     pub(super) fn may_begin(&mut self, instance: InstanceId, now: Timestamp) -> bool {
         let Some(known) = self.instances.get(&instance) else { return false };
         let Some(reservation) = known.assignment.reservation else { return true };
@@ -51,7 +49,7 @@ impl Agent {
         let Some(other) = self.instances.values().find(writes).map(Known::id) else { return true };
         if let Some(known) = self.instances.get_mut(&instance) {
             known.message =
-                format!("waiting for the end of {other}, which writes to its volumes: see `ekiden orphan list`");
+                format!("waiting for {other} to stop, because it writes to the same volumes: see `ekiden orphan list`");
             known.pause(now);
             self.reporter.changed(instance);
         }
@@ -59,7 +57,7 @@ impl Agent {
     }
 
     pub(super) fn destroy_doomed(&mut self, now: Timestamp) {
-        // Before the first list nothing is known of containers.
+        // Container usage is unknown before the first listing.
         if self.cluster.is_none() || !self.engine.listed {
             return;
         }

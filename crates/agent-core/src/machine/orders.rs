@@ -1,4 +1,4 @@
-//! What schedulers say: who serves, what shall run and stop, what is forgotten.
+//! Handles connections and assignments from the scheduler.
 
 use super::{Agent, MAX_GONE};
 use crate::known::Known;
@@ -21,7 +21,7 @@ impl Agent {
         self.tell_troubles();
     }
 
-    /// Whether it was obeyed.
+    /// Applies assignments. Returns `false` if they are stale.
     pub(super) fn assign(
         &mut self,
         generation: u64,
@@ -31,10 +31,10 @@ impl Agent {
         now: Timestamp,
     ) -> bool {
         if generation < self.generation {
-            // INV-F1: this control plane is older than what it once ordered; it is not obeyed.
+            // Never obey a control plane whose state is older than assignments already received.
             let known = self.generation;
             self.outputs.push(Output::Note(Note::Outdated { generation, known }));
-            let reason = format!("its assignments are of generation {generation}, and {known} was seen before");
+            let reason = format!("stale assignments: received generation {generation} after generation {known}");
             self.outputs.push(Output::Reconnect { reason });
             return false;
         }
@@ -60,7 +60,7 @@ impl Agent {
         true
     }
 
-    /// The cluster says whose entries nobody else deletes any more.
+    /// Records the departed agents whose Consul registrations this agent must delete.
     pub(super) fn know_gone(&mut self, gone: Gone) {
         let gone = if gone.writers.is_empty() { Gone::default() } else { gone };
         if self.gone_writers != gone {
@@ -84,7 +84,7 @@ impl Agent {
         };
         known.orphan = false;
         known.confirmed = true;
-        // What was ordered to stop stays so, whatever comes later.
+        // A stop is final.
         if order.stop || !known.assignment.stop {
             if order.stop && !known.assignment.stop {
                 known.tries = 0;
@@ -98,8 +98,7 @@ impl Agent {
         self.confirm_absence(instance);
     }
 
-    /// A container that the cluster has seen running, or that is a stranger, is looked for once more before it is
-    /// called gone.
+    /// Inspects a previously running or orphaned container before treating it as gone.
     pub(super) fn confirm_absence(&mut self, instance: InstanceId) {
         let Some(known) = self.instances.get_mut(&instance) else { return };
         let lost = matches!(known.container, Some(Container::Absent))

@@ -1,4 +1,4 @@
-//! What follows from what is known: operations, probes, reports, and the wish for Consul.
+//! Reconciliation: derives operations, probes, reports and Consul registrations from the agent's state.
 
 use super::{Agent, LEAVE_WITHIN_MS};
 use crate::known::{Known, Leaving};
@@ -12,23 +12,21 @@ use model::{
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv6Addr;
 
-/// Where a program of the node's own network is asked by IPv6, unless the node's address is such a one; as Mesos'
-/// executors did.
+/// The address for IPv6 probes on the host network, unless the node's address is IPv6. Matches Mesos executors.
 const LOOPBACK_IPV6: &str = "::1";
 
-/// From one word on the containers that nobody speaks of to the next, milliseconds: a node that made some of them may
-/// have been forgotten meanwhile.
+/// Interval between orphan reports. They repeat because the node that created an orphan may have been removed since.
 const TELL_AGAIN_MS: u64 = 30_000;
 
-/// How an instance is reached from its agent.
+/// The addresses at which the agent can reach an instance.
 struct Way<'a> {
-    /// The node, whose host ports lead to it.
+    /// The node's address, for host ports.
     address: &'a str,
-    /// Its own address, where it has one.
+    /// The instance's IP address, if any.
     ip: Option<&'a str>,
-    /// Its own IPv6 address, where it has one.
+    /// The instance's IPv6 address, if any.
     ipv6: Option<&'a str>,
-    /// Whether the node's addresses are its own.
+    /// Whether it uses the host network.
     is_on_host: bool,
 }
 
@@ -48,10 +46,10 @@ impl Way<'_> {
         }
     }
 
-    /// How to make a health check; or why it fails without being made.
+    /// Builds the probe for a health check, or returns why the check cannot run.
     fn probe(&self, spec: &AppSpec, check: &HealthCheck, host_ports: &[u16]) -> Result<Probe, String> {
         let target = if check.ipv6 {
-            let ipv6 = self.own_ipv6().ok_or("the instance has no IPv6 address: its Docker network gives it none")?;
+            let ipv6 = self.own_ipv6().ok_or("the instance has no IPv6 address: its Docker network does not assign one")?;
             own_port(spec, check, host_ports).map(|port| (ipv6.to_owned(), port))
         } else {
             spec.check_port(check, host_ports).and_then(|it| self.to(it))
@@ -70,12 +68,12 @@ impl Way<'_> {
             (HealthKind::Command { value }, _) => {
                 Ok(Probe::Command { container: check.container.clone(), command: value.clone() })
             }
-            (_, None) => Err("there is no such port".to_owned()),
+            (_, None) => Err("no such port".to_owned()),
         }
     }
 }
 
-/// The health check's port at the instance's own address: host ports lead to its IPv4 address only.
+/// Returns the check's port on the instance's own address. Host ports forward only to its IPv4 address.
 fn own_port(spec: &AppSpec, check: &HealthCheck, host_ports: &[u16]) -> Option<u16> {
     let (HealthKind::Http { port, .. } | HealthKind::Tcp { port }) = &check.kind else { return None };
     let n = match *port {
@@ -111,14 +109,13 @@ impl Agent {
         self.tell_writers(now);
     }
 
-    /// Says whether new instances would start, and would be found.
+    /// Reports whether new instances can start and be registered.
     pub(super) fn tell_troubles(&mut self) {
         let [reason, mute] = self.degraded.clone();
         self.outputs.push(Output::Degraded { reason, mute });
     }
 
-    /// Tells the cluster of the containers that no assignment speaks of: when they change, and now and then, for what the
-    /// cluster knows of their makers changes too.
+    /// Reports orphans when they change, and periodically, because the status of their creators can change too.
     fn tell_strangers(&mut self, now: Timestamp) {
         if !self.connected || !self.complete || !self.engine.listed {
             return;
@@ -146,7 +143,7 @@ impl Agent {
         }
     }
 
-    /// Asks the cluster about whoever else has entries in Consul: when they change, and now and then.
+    /// Reports other Consul writers when they change, and periodically.
     fn tell_writers(&mut self, now: Timestamp) {
         let told = self.writers_told.as_ref();
         let is_known = told.is_some_and(|(told, at)| *told == self.writers && now.since_ms(*at) < TELL_AGAIN_MS);
@@ -228,7 +225,7 @@ impl Agent {
                     self.outputs.push(Output::Ask { instance, get, timeout_ms, host_network });
                 }
                 None => {
-                    asking.answered(Err("there is no such port".to_owned()), &known.readiness, now);
+                    asking.answered(Err("no such port".to_owned()), &known.readiness, now);
                 }
             }
         }
@@ -256,14 +253,14 @@ impl Agent {
         }
     }
 
-    /// What Consul shall say; nothing at all before Docker was listed once, for then nothing is known.
+    /// Computes the desired Consul registrations. Does nothing before the first Docker listing.
     pub(super) fn make_wish(&mut self) {
         let Some(cluster) = self.cluster.filter(|_| self.wish_stale && self.settings.consul && self.engine.listed)
         else {
             return;
         };
         self.wish_stale = false;
-        // What nobody speaks of stays as it is only until the cluster has said what it wants of all.
+        // Unassigned containers keep their registrations only until the first full assignment set.
         let unsaid = self.quarantined.keys().filter(|_| !self.spoken).copied();
         let mut wish = Wish { services: BTreeMap::new(), keep: unsaid.collect(), gone: self.gone_writers.clone() };
         let before = self.wish.take().unwrap_or_default();
@@ -271,7 +268,8 @@ impl Agent {
             self.instances.values().filter(|it| it.is_serving()).map(|it| it.assignment.app.clone()).collect();
         for (instance, known) in &mut self.instances {
             let assignment = &known.assignment;
-            // The others may be gone from other nodes by the same accident: one missed probe takes nobody's last.
+            // The same glitch may have hit other nodes, so one failed probe never deregisters an app's last instance
+            // here.
             let is_last = || known.advertised && known.missed_one() && !serving.contains(&assignment.app);
             if let Some(spec) = assignment.spec.as_ref().filter(|_| known.is_serving() || is_last()) {
                 let subject = Subject {
@@ -295,7 +293,7 @@ impl Agent {
                 && (known.container.is_none()
                     || ((known.adopted || known.advertised) && known.is_running() && known.health() == Health::Unknown))
             {
-                // Not known to serve, and not known not to: its entry from before stays.
+                // Health is unknown, so keep the existing registration.
                 wish.keep.insert(*instance);
                 known.advertised = true;
             }
@@ -308,7 +306,7 @@ impl Agent {
         self.wish = Some(wish);
     }
 
-    /// A report is in the log: whose end was in it is for the cluster to replace.
+    /// Handles a committed report. The cluster is now responsible for replacing the exited instances in it.
     pub(super) fn reported(&mut self, sequence: u64) {
         for instance in self.reporter.acknowledged(sequence) {
             if let Some(known) = self.instances.get_mut(&instance) {

@@ -1,4 +1,4 @@
-//! What Docker, probes and Consul say.
+//! Handles results from Docker, probes and Consul.
 
 use super::Agent;
 use crate::known::Known;
@@ -8,7 +8,7 @@ use model::{End, EndKind, InstanceId, ReadinessResponse, Stranger, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// What an instance left behind is tried to be kept so many times more when it could not be kept whole: some seconds.
+/// Number of retries after saving only part of the diagnostics. They span a few seconds.
 const KEEP_TRIES: u32 = 3;
 
 impl Agent {
@@ -21,11 +21,11 @@ impl Agent {
         for Listed { instance, listing, maker } in containers {
             listed.insert(instance);
             if let Some(order) = self.gone.remove(&instance) {
-                // It was ordered to stop and seen gone; that it is here after all changes nothing about the order.
+                // The container reappeared after its removal, and the stop still applies.
                 self.instances.insert(instance, Known { orphan: true, ..Known::new(order, None) });
             }
             let Some(known) = self.instances.get_mut(&instance) else {
-                // Another agent of the engine speaks of what it made, as long as there is one.
+                // Another agent on the same Docker daemon reports its own containers.
                 if !self.quarantined.contains_key(&instance) && maker.agent.is_none_or(|it| it == self.settings.agent) {
                     self.outputs.push(Output::Note(Note::Quarantined(instance)));
                 }
@@ -42,7 +42,7 @@ impl Agent {
                     known.adopted |= known.container.is_none();
                     self.observe(instance, Container::Running { ip, ipv6 }, now);
                 }
-                // One that ran and lacks a part now is looked at before anything is done to the others.
+                // It ran before and now lacks a container, so inspect it before touching the others.
                 Listing::Created if known.ran || known.assignment.started => self.inspect(instance),
                 Listing::Created => self.observe(instance, Container::Created, now),
                 Listing::Ended if matches!(known.container, Some(Container::Exited(_))) => {}
@@ -61,7 +61,7 @@ impl Agent {
             match known.container {
                 Some(Container::Absent) => {}
                 None if !was_there => self.observe(instance, Container::Absent, now),
-                // A list that lacks a container is confirmed by a look at it before anything is called gone.
+                // Confirm a missing container by inspection before treating it as gone.
                 _ => self.inspect(instance),
             }
         }
@@ -77,7 +77,7 @@ impl Agent {
     pub(super) fn died(&mut self, instance: InstanceId, exit: Exit, now: Timestamp) {
         match self.instances.get_mut(&instance) {
             Some(known) if known.busy.is_none() && known.is_running() => {
-                // A look that is under way may still find it running.
+                // An inspection in progress may still see it running.
                 self.epoch += 1;
                 known.epoch = self.epoch;
                 self.observe(instance, Container::Exited(exit), now);
@@ -163,8 +163,8 @@ impl Agent {
         self.look_again(instance);
     }
 
-    /// What an instance left behind is safe, or is not. What cannot be had whole is tried some times more and then given
-    /// up: an engine that cannot read one log, or a full disk, must not hold a place for ever.
+    /// Handles the result of saving diagnostics. Partial saves are retried a few times and then accepted, so that an
+    /// unreadable log or a full disk cannot hold resources forever.
     pub(super) fn take_kept(&mut self, instance: InstanceId, result: Keeping, now: Timestamp) {
         self.epoch += 1;
         let Some(known) = self.instances.get_mut(&instance).filter(|it| it.busy == Some(Next::Keep)) else { return };
@@ -246,7 +246,7 @@ impl Agent {
         self.dirty.insert(instance);
         let leave_after = known.assignment.leave_after;
         if let Some(trial) = known.trial.as_mut().filter(|it| it.checks.spec(check).is_some()) {
-            // Whether it has passed is seen to with the next probes.
+            // The trial is evaluated with the next probes.
             if trial.checks.answered(check, outcome, leave_after, now) {
                 self.reporter.changed(instance);
             }
@@ -284,7 +284,7 @@ impl Agent {
     pub(super) fn published(&mut self, revision: Option<u64>, now: Timestamp) {
         for known in self.instances.values_mut() {
             let Some(leaving) = known.leaving.as_mut() else { continue };
-            // Where not everybody can be told it makes no sense to wait for long; some may have been.
+            // Do not wait long when publishing failed. Still drain, since it may have partly succeeded.
             if revision.is_none_or(|it| leaving.revision <= it) && !leaving.confirmed {
                 leaving.confirmed = revision.is_some();
                 leaving.until = leaving.until.min(now.plus_ms(self.settings.drain_ms));

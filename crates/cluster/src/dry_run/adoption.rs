@@ -1,5 +1,4 @@
-//! What becomes of containers that no assignment covers when they are adopted: the real command and the real plans, played
-//! on a copy of the cluster.
+//! Dry runs of orphan adoption, using the real command and planner on a copy of the state.
 
 use crate::command::{Adopted, Adoption, Command, Principal, Rejected};
 use crate::dry_run::rehearsal::Rehearsal;
@@ -8,23 +7,23 @@ use model::protocol::Remembered;
 use model::{AppId, Moment, NodeId};
 use std::collections::BTreeMap;
 
-/// A rehearsal ends after so many plans.
+/// Maximum number of plans in a dry run.
 const PLANS_MAX: usize = 200;
 
-/// What becomes of an app whose orphans are adopted.
+/// The predicted effect of adopting an app's orphans.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Outlook {
-    /// The cluster has no such app now: they bring it back.
+    /// The app no longer exists and adoption would recreate it.
     pub returns: bool,
-    /// So many instances it shall have then.
+    /// Desired instance count after adoption.
     pub instances: u32,
-    /// So many are started.
+    /// Number of instances that would start.
     pub started: u32,
-    /// So many are stopped, which took their places or are out of date.
+    /// Number of replacement or outdated instances that would stop.
     pub stopped: u32,
 }
 
-/// Puts together what belongs together: by app, and by what they run.
+/// Groups orphans by app and run spec.
 pub fn adoptions(remembered: impl IntoIterator<Item = (NodeId, Remembered)>) -> BTreeMap<AppId, Vec<Adoption>> {
     let mut all: BTreeMap<AppId, Vec<Adoption>> = BTreeMap::new();
     for (node, Remembered { assignment, seen }) in remembered {
@@ -45,10 +44,11 @@ pub fn adoptions(remembered: impl IntoIterator<Item = (NodeId, Remembered)>) -> 
     all
 }
 
-/// Says what adopting orphans of an app would do.
+/// Predicts the effect of adopting an app's orphans.
 ///
 /// # Errors
-/// The cluster would refuse it.
+///
+/// Fails if the cluster would reject the adoption.
 pub fn foresee(state: &State, app: &AppId, adoptions: Vec<Adoption>, now: Moment) -> Result<Outlook, Rejected> {
     let n: usize = adoptions.iter().map(|it| it.orphans.len()).sum();
     let mut rehearsal = Rehearsal::of(state, now);

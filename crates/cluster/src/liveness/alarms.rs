@@ -1,12 +1,12 @@
-//! Who is to be looked at when: so that time that passes costs only those for whom something is due.
+//! A deadline queue, so that each tick touches only the keys that are due.
 //!
-//! Times may move later without a word: whoever's alarm rings too early says anew when it is to ring. So a sign of life,
-//! which moves a deadline of its sender, costs nothing here.
+//! Deadlines may move later without updating the queue: a key that fires early is simply set again. Heartbeats
+//! therefore cost nothing here.
 
 use model::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// For each of several parties the time at which it is to be looked at.
+/// One deadline per key.
 #[derive(Clone, Debug)]
 pub struct Alarms<K> {
     at: BTreeMap<K, Timestamp>,
@@ -20,7 +20,7 @@ impl<K> Default for Alarms<K> {
 }
 
 impl<K: Clone + Ord> Alarms<K> {
-    /// Wakes for `key` at `at`, or earlier if that was wished before.
+    /// Sets the deadline for `key`, unless it already has an earlier one.
     pub fn set(&mut self, key: K, at: Timestamp) {
         if let Some(earlier) = self.at.get(&key).copied() {
             if earlier <= at {
@@ -32,7 +32,7 @@ impl<K: Clone + Ord> Alarms<K> {
         self.at.insert(key, at);
     }
 
-    /// Those whose time has come, the earliest first. Each rings once.
+    /// Removes and returns the keys that are due, earliest first.
     pub fn due(&mut self, now: Timestamp) -> Vec<K> {
         let mut due = Vec::new();
         while let Some((_, key)) = self.order.first().filter(|it| it.0 <= now).cloned() {
@@ -43,7 +43,7 @@ impl<K: Clone + Ord> Alarms<K> {
         due
     }
 
-    /// For `key` nothing is due any more.
+    /// Cancels the deadline for `key`.
     pub fn clear(&mut self, key: &K) {
         if let Some(at) = self.at.remove(key) {
             self.order.remove(&(at, key.clone()));
@@ -57,7 +57,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn the_earliest_wish_counts_and_rings_once() {
+    fn earliest_deadline_wins_and_fires_once() {
         let mut alarms = Alarms::default();
         alarms.set("a", Timestamp(30));
         alarms.set("b", Timestamp(20));
@@ -72,7 +72,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn nobody_is_forgotten_and_nobody_rings_early(
+        fn fires_every_deadline_and_none_early(
             wishes in prop::collection::vec((0..8_u8, 0..100_u64, any::<bool>()), 0..60),
             steps in prop::collection::vec(0..30_u64, 1..8),
         ) {

@@ -1,8 +1,8 @@
-//! What the owner of a token may do, and what there is for him.
+//! Authorization: what a token may change and see.
 //!
-//! Every change is judged here once more, when it is applied, by the tokens of that moment: whatever an API overlooks, and
-//! whatever was on its way when a token was revoked, changes nothing. What may not be seen is not there: who may see a part
-//! of the cluster is given a state that has no more than that part.
+//! Every command is checked again when it is applied, against the current tokens. This covers checks that the API
+//! misses and tokens revoked while a request is in flight. Reads are restricted by giving the caller a copy of the
+//! state that contains only its scope.
 
 use crate::command::{Command, Principal, Refusal, Rejected};
 use crate::event::Event;
@@ -18,25 +18,25 @@ use model::{
 use std::sync::Arc;
 
 impl State {
-    /// Every token, by name.
+    /// Returns all tokens.
     pub fn tokens(&self) -> impl Iterator<Item = &Arc<Token>> {
         self.tokens.values()
     }
 
-    /// Whether users are told apart: from the first token on.
+    /// Returns whether authentication is enabled, which it is once a token exists.
     pub fn has_users(&self) -> bool {
         !self.tokens.is_empty()
     }
 
-    /// The token of this sum, if it is still good.
+    /// Returns the unrevoked token with this hash.
     pub fn token(&self, sum: Sum) -> Option<&Arc<Token>> {
         self.tokens.get(&sum)
     }
 
-    /// What there is for somebody who may see this part of the cluster.
+    /// Returns the state visible within `scope`.
     ///
-    /// Nodes are there for everybody, with what is free on them, but not what else runs there. Of a deployment that changes
-    /// more there is what it does in this part. What it costs grows with the part, not with the cluster.
+    /// All nodes are visible, with their free capacity, but not the other instances on them. Deployments are trimmed to
+    /// their changes in the scope. The cost is proportional to the size of the scope, not of the cluster.
     #[must_use]
     pub fn within(&self, scope: &PathId) -> Self {
         if scope.is_root() {
@@ -52,7 +52,7 @@ impl State {
         let answered = self.answered.iter().filter(|(_, it)| deployments.contains_key(&it.deployment));
         let answered = answered.map(|(index, it)| (*index, *it)).collect();
         let groups = self.groups.iter().filter(|(path, _)| scope.covers(path.as_str()));
-        // What is locked around it holds what is in it.
+        // A lock on an ancestor also applies to the scope.
         let holds = |it: &PathId| scope.covers(it.as_str()) || it.covers(scope.as_str());
         let mut seen = Self {
             instances: instances.collect(),
@@ -101,7 +101,7 @@ impl State {
         seen
     }
 
-    /// Refuses what the token of who asks does not allow. As long as there is no token, everybody may do everything.
+    /// Rejects commands that the caller's token does not allow. Everything is allowed while no token exists.
     pub(crate) fn check_access(&self, principal: &Principal, command: &Command) -> Result<(), Rejected> {
         let Principal::User { token, .. } = principal else { return Ok(()) };
         if !self.has_users() {
@@ -126,7 +126,7 @@ impl State {
         outside.map_or(Ok(()), |path| forbidden(role, Some(path)))
     }
 
-    /// What a user's command changes, as paths; the root for what is the whole cluster's.
+    /// Returns the paths that a command changes, or the root for cluster-wide commands.
     fn touched_by(&self, command: &Command) -> Vec<PathId> {
         let app = |it: &AppId| vec![PathId::from(it)];
         let deployment = |id: &DeploymentId| {
@@ -136,7 +136,7 @@ impl State {
         match command {
             Command::PutApps { apps, .. } => apps.iter().map(|(it, _)| PathId::from(&it.id)).collect(),
             Command::Deploy { order } => order.apps.iter().map(|(it, _)| PathId::from(&it.id)).collect(),
-            // Who copies apps, or has others found in their places, sees them.
+            // Copying apps or falling back to them requires access to them.
             Command::PutEnvironment { path, terms, order } => {
                 let apps = order.apps.iter().map(|(it, _)| PathId::from(&it.id));
                 std::iter::once(path.clone()).chain(terms.base.clone()).chain(apps).collect()
@@ -185,16 +185,16 @@ impl State {
             Command::RevokeToken { name } => {
                 self.tokens().filter(|it| it.name == *name).map(|it| it.scope.clone()).collect()
             }
-            // His own, wherever they are good.
+            // Users can revoke their own tokens in any scope.
             Command::LogOut { .. } => Vec::new(),
             Command::SetSecret { path, restart, .. } => {
                 let restarted =
                     self.restarted_for(path).into_iter().filter(|_| *restart).map(|it| PathId::from(&it.id));
                 std::iter::once(path.clone()).chain(restarted).collect()
             }
-            // Nobody loosens what binds himself.
+            // Users must not be able to relax the policy on their own scope.
             Command::SetRunPolicy { path, .. } => vec![path.parent()],
-            // The whole cluster's, and what no user asks for.
+            // Cluster-wide and internal commands.
             Command::Cordon { .. }
             | Command::Move { .. }
             | Command::RemoveNode { .. }
@@ -225,12 +225,12 @@ fn those_in<V: Clone>(scope: &PathId, all: &OrdMap<AppId, V>) -> OrdMap<AppId, V
     all.iter().filter(|(app, _)| scope.covers(app.as_str())).map(|(app, it)| (app.clone(), it.clone())).collect()
 }
 
-/// Whether a secret is there for who may see a part of the cluster: it is in it, or apps in it may have it.
+/// Returns whether a secret is in `scope` or usable by apps in it.
 fn is_seen(secret: &PathId, scope: &PathId) -> bool {
     scope.covers(secret.as_str()) || secret.parent().covers(scope.as_str())
 }
 
-/// What a deployment does in a part of the cluster; nothing where it does nothing there.
+/// Trims a deployment to `scope`. Returns `None` if it changes nothing there.
 fn part_of(deployment: &Arc<Deployment>, scope: &PathId) -> Option<Arc<Deployment>> {
     let n = deployment.changes.keys().filter(|it| scope.covers(it.as_str())).count();
     if n == deployment.changes.len() {
@@ -243,8 +243,7 @@ fn part_of(deployment: &Arc<Deployment>, scope: &PathId) -> Option<Arc<Deploymen
 }
 
 impl Event {
-    /// What somebody is told of it who may see this part of the cluster; nothing where it is not about that. Of nodes
-    /// everybody is told.
+    /// Returns the part of the event that is visible within `scope`, if any. Node events are visible to everyone.
     #[must_use]
     pub fn within(&self, scope: &PathId) -> Option<Self> {
         let of_app = |it: &AppId| scope.covers(it.as_str()).then(|| self.clone());
@@ -306,7 +305,7 @@ impl Event {
 }
 
 impl Command {
-    /// What a user must be allowed to do who asks for it; the rest is for leaders and agents to ask.
+    /// Returns the role that a user needs to submit this command.
     const fn needs(&self) -> Role {
         match self {
             Self::LogOut { .. } => Role::Viewer,
@@ -367,7 +366,7 @@ impl Command {
     }
 }
 
-/// The group, and whatever its update names in it: that it is inside is for others to check.
+/// Returns the group's path and every path in the update. Containment is validated elsewhere.
 fn paths_of(update: &GroupUpdate) -> Vec<PathId> {
     let mut paths = Vec::new();
     let mut left = vec![update];

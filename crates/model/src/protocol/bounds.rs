@@ -1,45 +1,45 @@
-//! What an agent may say about its instances: bounded, as what a user says is, and what it says about itself
-//! ([`NodeDescription::objection`](crate::NodeDescription::objection)). The agent keeps to it; a member does not believe
-//! that it does.
+//! Size limits for agent reports. Node descriptions are limited by
+//! [`NodeDescription::objection`](crate::NodeDescription::objection). Agents apply the limits, and servers enforce them
+//! again.
 
 use super::{Observation, Seen};
 use crate::{CheckResult, End, Evidence, HealthAnswer, InstanceId, LogLine, Readiness};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// The longest text for people in a report, in bytes: some lines of a failed command.
+/// Maximum size of a message: enough for a few lines of a failed command's output.
 const TEXT_BYTES_MAX: usize = 2_048;
 
-/// The longest other text in a report, in bytes.
+/// Maximum size of any other string.
 const WORD_BYTES_MAX: usize = 256;
 
-/// So many checks may have results for one instance; definitions have fewer.
+/// Maximum number of check results per instance. App definitions allow fewer.
 const CHECKS_MAX: usize = 256;
 
-/// So many observations a report may have, and so many reservations may be destroyed in it. Agents tell 1 000 at most.
+/// Maximum number of observations, and of destroyed reservations, per report. Agents send at most 1,000.
 const REPORT_MAX: usize = 4_000;
 
-/// So many of the last lines of an instance that ended are told the cluster: a screenful.
+/// Maximum number of log lines reported for an exited instance.
 const LINES_MAX: usize = 25;
 
-/// Those lines have at most so many bytes together: evidence is in the log and in every snapshot.
+/// Maximum total size of those lines. They are stored in the Raft log and in every snapshot.
 const LINES_BYTES_MAX: usize = 4_096;
 
-/// One of them has at most so many.
 const LINE_BYTES_MAX: usize = 1_024;
 
-/// How the body of a health check's answer begins: so many bytes.
+/// Maximum size of a health check's response body.
 const BODY_BYTES_MAX: usize = 1_024;
 
-/// A text for people, as it may stand in a report.
+/// Truncates and sanitizes a message for a report.
 pub fn bound_text(text: String) -> String {
     bound(text, TEXT_BYTES_MAX)
 }
 
-/// A report's content as it may enter the log.
+/// Applies the size limits to a report before it enters the Raft log.
 ///
 /// # Errors
-/// When there is more than any agent says at once.
+///
+/// Returns the number of entries if there are more than an agent ever sends.
 pub fn bound_observations(
     mut observations: Vec<Observation>,
     destroyed: Vec<InstanceId>,
@@ -52,7 +52,6 @@ pub fn bound_observations(
     Ok((observations, destroyed))
 }
 
-/// An observation whose texts are bounded.
 pub fn bound_observation(observation: &mut Observation) {
     if let Some(trial) = &mut observation.trial {
         bound_in(trial, TEXT_BYTES_MAX);
@@ -79,7 +78,7 @@ pub fn bound_observation(observation: &mut Observation) {
     }
 }
 
-/// Evidence as it may stand in a report: the last of its lines, as many as there may be.
+/// Applies the size limits to diagnostics, keeping the last log lines that fit.
 pub fn bound_evidence(evidence: &mut Evidence) {
     let Evidence { container, error, health, lines, missing, .. } = evidence;
     bound_in(container, WORD_BYTES_MAX);
@@ -102,9 +101,9 @@ pub fn bound_evidence(evidence: &mut Evidence) {
     evidence.more_lines = evidence.more_lines.saturating_add(more as u32);
 }
 
-/// About how many bytes an observation has in a message.
+/// Estimates the serialized size of an observation in bytes.
 pub fn weight(observation: &Observation) -> usize {
-    /// Names of fields, ids, numbers.
+    /// Allowance for field names, IDs and numbers.
     const REST: usize = 200;
     let texts = match &observation.seen {
         Seen::Staging { message } | Seen::Ended(End { message, .. }) => message.len(),
@@ -126,7 +125,7 @@ fn bound_in(text: &mut String, bytes_max: usize) {
     *text = bound(std::mem::take(text), bytes_max);
 }
 
-/// Cut where it is too long; what moves a terminal's cursor or colours it is taken out.
+/// Truncates `text` and replaces terminal control characters.
 fn bound(mut text: String, bytes_max: usize) -> String {
     if text.len() > bytes_max {
         const MORE: char = '…';
@@ -143,7 +142,7 @@ mod tests {
     use crate::{ClusterId, EndKind, Health, ReadinessResponse, Timestamp};
 
     #[test]
-    fn texts_of_reports_are_cut_and_move_no_cursor() {
+    fn truncates_reports_and_strips_control_characters() {
         let instance = InstanceId::derive(ClusterId(1), 1, 1);
         let see = |seen| Observation {
             instance,

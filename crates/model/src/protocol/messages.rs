@@ -1,4 +1,4 @@
-//! What a scheduler and an agent tell each other: field-named MessagePack in length-prefixed frames.
+//! Messages between the scheduler and agents: MessagePack with named fields, in length-prefixed frames.
 
 use super::Pace;
 use super::secrets::{Secrets, told};
@@ -11,49 +11,49 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The protocol's number. A scheduler refuses an agent of another one.
+/// The protocol version. The scheduler rejects agents with a different one.
 pub const PROTOCOL: u32 = 1;
 
-/// One instance that an agent shall run, or end.
+/// An instruction to run or stop one instance.
 ///
-/// An instance that is not among the assignments is *not* to be touched: only `stop` ends one.
+/// The agent must not touch an instance that has no assignment. Only `stop` stops one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Assignment {
-    /// Which instance.
+    /// The instance.
     pub instance: InstanceId,
     /// Its app.
     pub app: AppId,
-    /// The app's version it was launched for; printed as Marathon's task version.
+    /// The app version that it was launched with, shown as Marathon's task version.
     pub version: Version,
-    /// Its host ports, in the order of the app's ports that want one.
+    /// Its host ports, in the order of the app's ports that need one.
     pub ports: Vec<u16>,
-    /// It shall end and its container be removed.
+    /// Stop the instance and remove its container.
     pub stop: bool,
-    /// Whether the cluster has seen it running: its container, if absent, was lost and is not started again.
+    /// The cluster has seen it running. If its container is absent, it is lost and must not be started again.
     pub started: bool,
-    /// From the polite to the hard stop signal, milliseconds.
+    /// Milliseconds between the stop signal and SIGKILL.
     pub kill_grace_ms: u64,
-    /// Other health checks must have succeeded for so long before the instance is judged by them, milliseconds.
+    /// How long new health checks must pass before they take effect, in milliseconds.
     #[serde(default)]
     pub min_live_ms: u64,
-    /// It leaves discovery after so many failures of a health check in a row.
+    /// Consecutive health check failures after which it is deregistered.
     #[serde(default = "one")]
     pub leave_after: u32,
-    /// The reservation whose volumes it gets, where it is resident.
+    /// The reservation that holds its volumes, for resident apps.
     pub reservation: Option<InstanceId>,
-    /// The version that set the policy in what to run.
+    /// The version that the policy in `spec` comes from.
     #[serde(default)]
     pub policy: Version,
-    /// What to run: the run part of the version it was launched with, the policy of the wanted one. Absent when it
-    /// shall end.
+    /// The run spec of the launched version with the policy of the desired version. Absent when stopping.
     pub spec: Option<Arc<AppSpec>>,
-    /// Its secrets, as long as it may have to be started. They come beside it, as [`ToAgent::Assign::secrets`], and are never kept.
+    /// Its secrets, while it may still need to start. They arrive separately in [`ToAgent::Assign::secrets`] and are
+    /// never persisted.
     #[serde(skip)]
     pub secrets: Secrets,
 }
 
 impl Assignment {
-    /// What the instance takes of its node; nothing where it shall end, for that order does not say what it is.
+    /// Returns the resources and ports that the instance uses, or `None` for a stop, which has no spec.
     pub fn footprint(&self) -> Option<Footprint> {
         let run = &self.spec.as_ref()?.run;
         let ports = self.ports.iter().zip(run.host_ports()).map(|(port, (_, protocol))| (*port, protocol));
@@ -65,192 +65,189 @@ const fn one() -> u32 {
     1
 }
 
-/// What an agent saw of one instance.
+/// An agent's observation of one instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Observation {
-    /// Which instance.
+    /// The instance.
     pub instance: InstanceId,
-    /// The version whose health checks it is judged by.
+    /// The version of the health checks in effect.
     #[serde(default)]
     pub judged_by: Version,
-    /// Why other health checks, that it is to be judged by when it has passed them, do not succeed.
+    /// Why the new health checks on trial are failing.
     #[serde(default)]
     pub trial: Option<String>,
-    /// What was seen.
+    /// The observed state.
     pub seen: Seen,
-    /// What it left behind when it ended, once that is safe.
+    /// Its diagnostics, once it has exited and they are saved.
     #[serde(default)]
     pub evidence: Option<Arc<Evidence>>,
 }
 
-/// What was seen of an instance.
+/// The observed state of an instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Seen {
-    /// It is on its way.
+    /// It is starting.
     Staging {
-        /// What is being done or waited for: `pulling image x`.
+        /// The current step, such as `pulling image x`.
         message: String,
     },
-    /// Its container runs.
+    /// Its container is running.
     Running {
-        /// The container's own address, where it has one.
+        /// The container's IP address, if any.
         ip: Option<String>,
-        /// What its health checks say together.
+        /// The combined result of its health checks.
         health: Health,
         /// Each check's results, in the app's order.
         checks: Vec<CheckResult>,
-        /// What its readiness check says.
+        /// The result of its readiness check.
         readiness: Readiness,
     },
-    /// Its container has ended or could not be started. It may still exist.
+    /// Its container exited or failed to start, and may still exist.
     Ended(End),
-    /// Its container does not exist (any more); what it held is free.
+    /// Its container does not exist and its resources are free.
     Removed,
 }
 
-/// What an agent says to a scheduler.
+/// A message from an agent to the scheduler.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FromAgent {
     /// The first message.
     Hello {
         /// [`PROTOCOL`].
         protocol: u32,
-        /// The cluster the agent served before, if any: it serves no other one.
+        /// The cluster that the agent already belongs to, if any. It will not join another.
         cluster: Option<ClusterId>,
         /// Its node.
         node: NodeDescription,
-        /// Drawn by the agent's process: tells it from another one that lives by a copy of its directory. 0: it does not
-        /// say.
+        /// A random ID of the agent process, which distinguishes agents running on copies of one data directory. 0 if
+        /// not sent.
         #[serde(default)]
         life: u64,
-        /// A leader has taken this process in before.
+        /// A leader has accepted this process before.
         #[serde(default)]
         taken_in: bool,
-        /// It could not reach the leader: a member that does not lead shall pass the session on to who does.
+        /// The agent cannot reach the leader and asks a follower to relay the session.
         #[serde(default)]
         relay: bool,
-        /// It answers [`ToAgent::Open`].
+        /// The agent supports [`ToAgent::Open`].
         #[serde(default)]
         opens: bool,
     },
-    /// What it saw, at first of all its instances, then of those that changed. Answered by [`ToAgent::Reported`].
+    /// Observations of all instances at first, then of changed ones. Acknowledged by [`ToAgent::Reported`].
     Report {
-        /// Counts the reports of this connection.
+        /// The report's sequence number on this connection.
         sequence: u64,
-        /// What was seen.
+        /// The observations.
         observations: Vec<Observation>,
-        /// Reservations whose volumes were destroyed, as told.
+        /// Reservations whose volumes were destroyed as requested.
         destroyed: Vec<InstanceId>,
     },
-    /// The containers of the cluster on its engine that no assignment speaks of: all of them, when they change.
+    /// The full list of the cluster's unassigned containers on this node. Sent when it changes.
     Strangers {
         /// The containers.
         strangers: Vec<Stranger>,
     },
-    /// Who else of the cluster has entries at the node's Consul agent: all of them, when they change and now and then.
-    /// Answered by [`ToAgent::Gone`].
+    /// The other agents with registrations at this node's Consul agent. Sent on change and periodically. The response
+    /// is [`ToAgent::Gone`].
     Writers {
-        /// Who wrote them.
+        /// The owners of the registrations.
         writers: BTreeSet<Writer>,
     },
-    /// Whether new instances would start, and would be found; sent at changes.
+    /// Whether new instances can start and be registered. Sent on change.
     Degraded {
-        /// Why they would not start.
+        /// Why they cannot start.
         reason: Option<String>,
-        /// Why they would not be found: Consul cannot be told of them.
+        /// Why they cannot be registered in Consul.
         #[serde(default)]
         mute: Option<String>,
     },
-    /// A sign of life; as often as [`ToAgent::Welcome`] says.
+    /// A heartbeat, sent at the interval in [`ToAgent::Welcome`].
     Alive,
-    /// A sign of life that says how far the agent has come with its orders; instead of [`FromAgent::Alive`] where the
-    /// leader told its pace.
+    /// A heartbeat with the agent's progress. Replaces [`FromAgent::Alive`] if the leader sent its timing.
     Obeys {
-        /// The newest generation of assignments that it took in.
+        /// The newest assignment generation accepted.
         generation: u64,
-        /// What its machine's clock says.
+        /// The node's wall-clock time.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         time: Option<Timestamp>,
     },
 }
 
-/// What a scheduler says to an agent.
+/// A message from the scheduler to an agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ToAgent {
     /// The agent is registered.
     Welcome {
-        /// The cluster it serves from now on.
+        /// The cluster that the agent now belongs to.
         cluster: ClusterId,
         /// The node's name.
         node: NodeId,
-        /// How often it must give a sign of life, milliseconds.
+        /// The heartbeat interval in milliseconds.
         alive_every_ms: u64,
-        /// How fast it shall notice that the line is dead, and find another.
+        /// Timeouts for detecting a dead connection and reconnecting.
         #[serde(default)]
         pace: Option<Pace>,
-        /// What was launched in these is left as it is where no assignment speaks of it, also in discovery: the cluster was
-        /// restored from a backup that did not have it.
+        /// History lost in a restore. Unassigned instances launched in these gaps stay running and registered.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         gaps: Vec<Gap>,
-        /// No other member has passed the session on, though the agent may have asked for that.
+        /// The session is not relayed, even if the agent asked for a relay.
         #[serde(default)]
         direct: bool,
     },
-    /// This member does not lead: ask there, or, if it does not know either, another member.
+    /// This server is not the leader. Dial the leader if given, or else another server.
     Elsewhere {
-        /// The leader's link address, `host:port`.
+        /// The leader's RPC address, as `host:port`.
         leader: Option<String>,
     },
-    /// The agent cannot serve this cluster, until an operator acts.
+    /// The agent is rejected until an operator intervenes.
     Refused {
-        /// Why, and what to do.
+        /// The reason and the fix.
         reason: String,
     },
-    /// Assignments that are new or changed since the last such message of this connection; the first, with those that
-    /// follow it as [`ToAgent::Assign::more`] says, has them all.
+    /// New or changed assignments. The first message on a connection has the full set, continued according to
+    /// [`ToAgent::Assign::more`].
     Assign {
-        /// The log index they were read at. An agent refuses an older one than it has seen.
+        /// The log index at which they were read. The agent rejects a generation older than one it has seen.
         generation: u64,
-        /// The cluster's time, for people.
+        /// The cluster time, for display.
         time: Timestamp,
         /// The assignments.
         assignments: Vec<Assignment>,
-        /// Instances whose removal is known to the cluster: the agent forgets them.
+        /// Instances whose removal the cluster has recorded, for the agent to forget.
         forget: Vec<InstanceId>,
-        /// Reservations whose volumes are to be destroyed; repeated until that is reported.
+        /// Reservations whose volumes must be destroyed. Repeated until the agent confirms.
         destroy: Vec<InstanceId>,
-        /// Further parts of the first set follow, of the same generation. Whoever has not got them all has got nothing.
+        /// More parts of the initial set follow, with the same generation. An incomplete set must be discarded.
         #[serde(default)]
         more: bool,
-        /// The secrets of those that are yet to start.
+        /// The secrets of instances that have not started yet.
         #[serde(default, skip_serializing_if = "Vec::is_empty", with = "told")]
         secrets: Vec<(InstanceId, Secrets)>,
     },
-    /// There is a question whose answer is long: the agent opens a connection of its own for it, to the member that
-    /// this came from, and says the ticket there. So no answer stands in the way of orders and signs of life, and a reader
-    /// that is slow holds up nothing but itself.
+    /// Asks the agent to open a separate connection to this server and present the ticket. Long responses use it so
+    /// that they, and slow readers, never delay assignments or heartbeats.
     Open {
-        /// Says to the member which question it is.
+        /// Identifies the query to the server.
         ticket: u64,
     },
-    /// What the agent keeps of its cluster; said when it is taken in, and whenever it changes. So it finds the cluster also
-    /// when all members were replaced whom its operator has named.
+    /// Cluster details for the agent to persist, sent on registration and on change. They let it find the cluster after
+    /// all configured servers are replaced.
     Keep {
-        /// Where the members are reached, `host:port`, by id.
+        /// Server addresses as `host:port`, by ID.
         members: BTreeMap<u64, String>,
-        /// By what the authorities are known that are believed; an agent that believes others has its certificate renewed.
+        /// Identifiers of the trusted CAs. An agent that trusts a different set renews its certificate.
         authorities: Vec<String>,
     },
-    /// A report is in the log.
+    /// A report was committed.
     Reported {
-        /// Which one.
+        /// The report's sequence number.
         sequence: u64,
     },
-    /// Which of the writers it told of are none of the cluster's agents.
+    /// The reported Consul writers that are no longer agents of the cluster.
     Gone {
-        /// Those.
+        /// The departed writers.
         gone: Gone,
     },
-    /// A sign of life.
+    /// A heartbeat.
     Alive,
 }

@@ -1,8 +1,8 @@
-//! Which of Docker's own options an app may set (`container.docker.parameters`).
+//! The Docker options that an app may set in `container.docker.parameters`.
 //!
-//! Marathon passed every option of `docker run` on, `privileged` among them. Here each is on one of two lists: what
-//! stays inside the container any app may set; what reaches beyond it, or past what Ekiden sets itself, needs the grant
-//! of the node's operator ([`BY_GRANT`]). The API refuses the others, and the agent once more.
+//! Marathon passes every `docker run` option through, including `privileged`. Ekiden uses two allowlists. Any app may
+//! set options that affect only its container. Options that reach outside it or override Ekiden's own settings need a
+//! grant from the node's operator ([`BY_GRANT`]). The API and the agent both reject all others.
 
 use crate::{BY_GRANT, InstanceId};
 use std::net::IpAddr;
@@ -10,29 +10,29 @@ use std::net::IpAddr;
 /// The highest `pids-limit`: the most processes and threads that Linux supports.
 pub const PIDS_MAX: u64 = 4_194_304;
 
-/// The options an app may set, with what their values mean; names as in `docker run --help`.
+/// The options that any app may set, with descriptions. Names match `docker run --help`.
 pub const PARAMETERS: &[(&str, &str)] = &[
-    ("add-host", "one more line of /etc/hosts, name:address; may be repeated"),
-    ("cap-drop", "take a capability away; may be repeated"),
-    ("dns", "address of a name server; may be repeated"),
+    ("add-host", "extra /etc/hosts entry, name:address; may be repeated"),
+    ("cap-drop", "capability to drop; may be repeated"),
+    ("dns", "DNS server address; may be repeated"),
     ("dns-alias", "name:target; on a named network, the container resolves name to target; may be repeated"),
-    ("dns-option", "option of the resolver; may be repeated"),
+    ("dns-option", "DNS resolver option; may be repeated"),
     ("dns-search", "search domain; may be repeated"),
-    ("entrypoint", "program in place of the image's entrypoint"),
-    ("group-add", "one more group of the process; may be repeated"),
-    ("hostname", "host name inside"),
+    ("entrypoint", "overrides the image's entrypoint"),
+    ("group-add", "supplementary group for the process; may be repeated"),
+    ("hostname", "the container's host name"),
     ("init", "true: a small init process reaps children"),
-    ("label", "one more label of the container, key=value; may be repeated; not ekiden.*"),
-    ("memory-reservation", "soft limit of memory, such as 64m"),
-    ("memory-swap", "memory and swap together, such as 256m; -1 without limit"),
-    ("no-healthcheck", "true: the image's own HEALTHCHECK is off"),
-    ("oom-score-adj", "0 to 1000: who goes first when the machine has no memory left"),
-    ("pids-limit", "most processes and threads, 1 to 4194304"),
-    ("read-only", "true: the root file system cannot be written"),
+    ("label", "extra container label, key=value; may be repeated; ekiden.* is reserved"),
+    ("memory-reservation", "soft memory limit, such as 64m"),
+    ("memory-swap", "limit on memory plus swap, such as 256m; -1 for unlimited"),
+    ("no-healthcheck", "true: disables the image's HEALTHCHECK"),
+    ("oom-score-adj", "0 to 1000: higher values are killed first when the host runs out of memory"),
+    ("pids-limit", "maximum number of processes and threads, 1 to 4194304"),
+    ("read-only", "true: mounts the root file system read-only"),
     ("shm-size", "size of /dev/shm, such as 64m"),
-    ("stop-signal", "the polite signal, such as SIGINT"),
-    ("sysctl", "net.* of the container's own network, key=value; may be repeated"),
-    ("tmpfs", "a file system in memory, /path or /path:options; may be repeated"),
+    ("stop-signal", "signal that stops the container, such as SIGINT"),
+    ("sysctl", "net.* setting for the container's network namespace, key=value; may be repeated"),
+    ("tmpfs", "tmpfs mount, /path or /path:options; may be repeated"),
     ("ulimit", "name=soft[:hard]; may be repeated"),
     ("user", "the user the process runs as"),
     ("workdir", "the working directory"),
@@ -41,23 +41,23 @@ pub const PARAMETERS: &[(&str, &str)] = &[
 /// Why an app may not set an option.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParameterError {
-    /// It is not on the list.
-    #[error("Docker parameter '{key}' is not supported; supported are: {}", supported())]
+    /// The option is not on an allowlist.
+    #[error("Docker parameter '{key}' is not supported; supported parameters: {}", supported())]
     NotSupported {
         /// The option.
         key: String,
     },
-    /// Its value has not the form it needs.
+    /// The value is malformed.
     #[error("Docker parameter '{key}' must be {expected}")]
     BadValue {
         /// The option.
         key: String,
-        /// Which form that is.
+        /// The expected format.
         expected: &'static str,
     },
 }
 
-/// Whether an app may set this option at all, at least where the node's operator allows it.
+/// Checks that an option is supported, with or without a grant.
 pub fn parameter_allowed(key: &str) -> Result<(), ParameterError> {
     if PARAMETERS.iter().chain(BY_GRANT).any(|(name, _)| *name == key) {
         Ok(())
@@ -66,7 +66,7 @@ pub fn parameter_allowed(key: &str) -> Result<(), ParameterError> {
     }
 }
 
-/// Whether an app may set this option to this value.
+/// Validates an option and its value.
 pub fn check_parameter(key: &str, value: &str) -> Result<(), ParameterError> {
     parameter_allowed(key)?;
     let expected = match key {
@@ -77,7 +77,7 @@ pub fn check_parameter(key: &str, value: &str) -> Result<(), ParameterError> {
         "dns-alias" => (!value.split_once(':').is_some_and(|(name, target)| is_name(name) && is_name(target)))
             .then_some("of the form 'name:target'"),
         "label" => match value.split_once('=') {
-            _ if value.starts_with("ekiden.") => Some("a label outside 'ekiden.', which Ekiden sets itself"),
+            _ if value.starts_with("ekiden.") => Some("a label without the reserved prefix 'ekiden.'"),
             Some((name, _)) if !name.is_empty() => None,
             _ => Some("of the form 'key=value'"),
         },
@@ -88,10 +88,10 @@ pub fn check_parameter(key: &str, value: &str) -> Result<(), ParameterError> {
         "cap-add" | "cap-drop" => (!is_capability(value)).then_some("a capability such as 'NET_ADMIN'"),
         "device" => device(value).is_none().then_some("of the form '/dev/x', '/dev/x:/dev/y' or '/dev/x:/dev/y:rwm'"),
         "log-driver" => (!is_name(value))
-            .then_some("a name of letters, digits, '_', '.' and '-', that begins with one of the first two"),
+            .then_some("a name of letters, digits, '_', '.' and '-' that starts with a letter or digit"),
         "name" => (!is_container_name(value)).then_some(
-            "a name of at least two letters, digits, '_', '.' and '-', that begins with a letter or a digit and is none \
-             that Ekiden would give",
+            "a name of at least two letters, digits, '_', '.' and '-' that starts with a letter or digit and does \
+             not start with an instance ID",
         ),
         "pid" => (value != "host").then_some("'host'"),
         "publish" => publish(value).is_none().then_some("of the form '[address:]port:port[/tcp|udp]'"),
@@ -108,13 +108,13 @@ pub fn check_parameter(key: &str, value: &str) -> Result<(), ParameterError> {
         "pids-limit" => (!matches!(value.parse::<u64>(), Ok(1..=PIDS_MAX))).then_some("a whole number from 1 to 4194304"),
         "tmpfs" => (!value.starts_with('/')).then_some("an absolute path, with options after a colon"),
         "ulimit" => ulimit(value).is_none().then_some("of the form 'name=soft[:hard]'"),
-        _ => value.is_empty().then_some("not empty"),
+        _ => value.is_empty().then_some("non-empty"),
     };
-    let expected = expected.or(value.contains('\0').then_some("without NUL characters"));
+    let expected = expected.or(value.contains('\0').then_some("free of NUL characters"));
     expected.map_or(Ok(()), |expected| Err(ParameterError::BadValue { key: key.to_owned(), expected }))
 }
 
-/// A device as Docker writes it: its path on the node, its path inside, and what may be done with it.
+/// Parses Docker's device syntax into host path, container path and permissions.
 pub fn device(text: &str) -> Option<(&str, &str, &str)> {
     let mut parts = text.split(':');
     let host = parts.next()?;
@@ -132,7 +132,7 @@ fn is_rights(text: &str) -> bool {
     (1..=3).contains(&text.len()) && text.bytes().all(|it| b"rwm".contains(&it))
 }
 
-/// A published port as Docker writes it: address of the node, port there, port inside, transport.
+/// Parses Docker's published port syntax into host address, host port, container port and protocol.
 pub fn publish(text: &str) -> Option<(Option<IpAddr>, u16, u16, &str)> {
     let (ports, protocol) = text.split_once('/').unwrap_or((text, "tcp"));
     let (rest, inside) = ports.rsplit_once(':')?;
@@ -152,7 +152,7 @@ fn is_capability(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|it| it.is_ascii_alphabetic() || it == b'_')
 }
 
-/// What Docker takes for the name of something of its own.
+/// Returns whether `text` is a valid name for a Docker object.
 fn is_name(text: &str) -> bool {
     let inner = |it: u8| it.is_ascii_alphanumeric() || b"_.-".contains(&it);
     (1..=128).contains(&text.len())
@@ -160,13 +160,13 @@ fn is_name(text: &str) -> bool {
         && text.starts_with(|it: char| it.is_ascii_alphanumeric())
 }
 
-/// What Docker takes for the name of a container. Instances' ids are the names of the others.
+/// Returns whether `text` is a valid container name that cannot collide with those derived from instance IDs.
 fn is_container_name(text: &str) -> bool {
     let is_ours = text.split('.').next().is_some_and(|it| it.parse::<InstanceId>().is_ok());
     text.len() > 1 && is_name(text) && !is_ours
 }
 
-/// A profile in a file would be one of whoever types `docker run`: there is none here.
+/// Profile files are not supported: the Docker CLI reads them on the client side.
 fn is_security_opt(text: &str) -> bool {
     match text.split_once(['=', ':']) {
         None => text == "no-new-privileges",
@@ -177,7 +177,7 @@ fn is_security_opt(text: &str) -> bool {
     }
 }
 
-/// A size as Docker writes it, in bytes: a whole number, and `b`, `k`, `m` or `g` after it.
+/// Parses a Docker size into bytes: an integer with an optional `b`, `k`, `m` or `g` suffix.
 pub fn bytes(text: &str) -> Option<i64> {
     let text = text.to_ascii_lowercase();
     let text = text.strip_suffix('b').unwrap_or(&text);
@@ -190,7 +190,7 @@ pub fn bytes(text: &str) -> Option<i64> {
     number.parse::<u32>().ok().and_then(|it| i64::from(it).checked_mul(factor))
 }
 
-/// A limit as Docker writes it, `nofile=1024:2048`: name, soft and hard limit.
+/// Parses a ulimit such as `nofile=1024:2048` into name, soft limit and hard limit.
 pub fn ulimit(text: &str) -> Option<(&str, i64, i64)> {
     let (name, limits) = text.split_once('=')?;
     let (soft, hard) = limits.split_once(':').unwrap_or((limits, limits));
@@ -211,7 +211,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_could_leave_the_container_is_refused() {
+    fn rejects_options_that_escape_the_container() {
         let hostile = [
             "volume",
             "v",
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn values_have_the_form_their_option_needs() {
+    fn validates_option_values() {
         for (key, good, bad) in [
             ("init", "true", "yes"),
             ("add-host", "db:10.0.0.1", "db"),

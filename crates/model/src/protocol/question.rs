@@ -1,7 +1,7 @@
-//! What an agent is asked over a connection of its own, and how it answers.
+//! Queries that a server sends to an agent on a dedicated connection, and their responses.
 //!
-//! The member says one [`Question`], the agent one [`Answer`] after another until it has said all, or for as long as the
-//! member listens. What the connection cannot take waits at the agent: how fast a reader reads is nobody else's business.
+//! The server sends one [`Question`]. The agent streams responses until it is done or the server disconnects.
+//! Backpressure stops at the agent, so a slow reader affects only its own query.
 
 use super::secrets::told;
 use super::{Assignment, Observation};
@@ -9,242 +9,241 @@ use crate::{AppId, Clear, DataSnapshot, InstanceId, PathId, SnapshotName, Stream
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// What an agent is asked.
+/// A query to an agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Question {
-    /// What containers have written.
+    /// Read container logs.
     Logs(LogQuery),
-    /// What instances have used.
+    /// Read resource usage.
     Stats(StatsQuery),
-    /// To run a command inside of a container; what follows are [`ToExec`] and [`FromExec`].
+    /// Run a command in a container. [`ToExec`] and [`FromExec`] messages follow.
     Exec(ExecQuery),
-    /// What an image's name stands for now, in its registry.
+    /// Resolve an image name to its current digest in the registry.
     Image(ImageQuery),
-    /// What it remembers of containers that no assignment covers any more.
+    /// List running orphans with their saved assignments.
     Orphans,
-    /// Something about snapshots of data.
+    /// Manage data snapshots.
     Data(DataQuery),
 }
 
-/// What an agent is to do with snapshots of data.
+/// A request about data snapshots.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DataQuery {
-    /// To list those in its store, and those that it is making.
+    /// List stored and in-progress snapshots.
     List,
-    /// To take one. It is answered when that has begun; how it goes on, [`Self::List`] says.
+    /// Take a snapshot. The agent responds once it has started; [`Self::List`] shows progress.
     Take(Box<TakeData>),
-    /// To remove one from its store.
+    /// Remove a stored snapshot.
     Remove(SnapshotName),
 }
 
-/// Whose data are to be taken.
+/// A request to take a data snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TakeData {
-    /// What they are called from then on.
+    /// The snapshot's name.
     pub name: PathId,
-    /// The time by which they are known.
+    /// The timestamp that identifies the snapshot.
     pub at: Timestamp,
-    /// Whose they are.
+    /// The app that owns the data.
     pub app: AppId,
-    /// The instance that works with them, if any does.
+    /// The instance that uses the data, if any.
     pub instance: Option<InstanceId>,
-    /// Where its persistent volumes are.
+    /// The reservation that holds its persistent volumes.
     pub reservation: Option<InstanceId>,
-    /// The paths of those in the container.
+    /// The volumes' paths in the container.
     pub volumes: Vec<String>,
-    /// What writes the data to its output, inside of the container; the volumes themselves where there is no such command.
+    /// A command to run in the container that dumps the data to stdout. Without one, the volumes are copied.
     pub dump: Option<String>,
-    /// So many of this name are kept; older ones are removed.
+    /// Number of snapshots of this name to retain. Older ones are removed.
     pub keep: u32,
 }
 
-/// What an agent answers to [`Question::Data`].
+/// A response to [`Question::Data`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DataAnswer {
-    /// One that there is, or is being made.
+    /// A snapshot and its state.
     Snapshot(DataSnapshot, DataState),
-    /// That was all.
+    /// End of the response.
     End,
-    /// It cannot be answered, or not be done.
+    /// The request failed.
     Failed {
-        /// Why, for people.
+        /// The error message.
         reason: String,
     },
 }
 
-/// How a snapshot of data is.
+/// The state of a data snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DataState {
-    /// It is in the store.
+    /// Stored.
     Kept,
-    /// It is being made.
+    /// In progress.
     Making,
-    /// It came to nothing, for this reason.
+    /// Failed for this reason.
     Failed(String),
-    /// It is in the store, and lacks a part: nothing can begin with it.
+    /// Stored but incomplete, so it cannot be used.
     Broken(String),
 }
 
-/// A container that runs, and that no assignment covers any more, as its agent remembers it.
+/// A running orphan and its last assignment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Remembered {
-    /// What was ordered last.
+    /// The last assignment.
     pub assignment: Assignment,
-    /// How it is.
+    /// Its current state.
     pub seen: Observation,
 }
 
-/// What an agent answers to [`Question::Orphans`].
+/// A response to [`Question::Orphans`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OrphanAnswer {
-    /// One of them.
+    /// One orphan.
     Remembered(Box<Remembered>),
-    /// That was all.
+    /// End of the response.
     End,
-    /// It cannot be answered.
+    /// The query failed.
     Failed {
-        /// Why, for people.
+        /// The error message.
         reason: String,
     },
 }
 
-/// An image, by name.
+/// A request to resolve an image name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImageQuery {
-    /// Its name.
+    /// The image name.
     pub name: String,
-    /// What its registry is shown: a `config.json` of Docker's; the node's own is taken besides.
+    /// Registry credentials as a Docker `config.json`, used in addition to the node's own.
     #[serde(with = "told::one")]
     pub login: Option<Clear>,
 }
 
-/// What an agent answers to [`Question::Image`].
+/// A response to [`Question::Image`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ImageAnswer {
-    /// An image with this digest.
+    /// The image's digest.
     Digest(String),
-    /// That was all. Alone it says that the registry has no such image, or that the image was built on the node.
+    /// End of the response. Without a digest, the registry has no such image or it was built on the node.
     End,
     /// The agent could not resolve the tag. Unlike [`Self::Failed`], this says nothing about other images in the registry.
     Unresolved {
-        /// Why, for the user.
+        /// The error message.
         reason: String,
     },
-    /// The registry was not reached.
+    /// The registry was unreachable.
     Failed {
-        /// Why, for people.
+        /// The error message.
         reason: String,
     },
 }
 
-/// A command that a user runs inside of a container.
+/// A command to run in a container.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExecQuery {
-    /// In this instance.
+    /// The instance.
     pub instance: InstanceId,
-    /// Of a pod: in this container; empty for an app.
+    /// The pod's container. Empty for an app.
     #[serde(default)]
     pub container: String,
     /// The program and its arguments.
     pub command: Vec<String>,
-    /// As this user of the container, `name`, `id` or `id:group`; as the container's own where none is named.
+    /// The user to run as: `name`, `id` or `id:group`. Defaults to the container's user.
     #[serde(default)]
     pub user: Option<String>,
-    /// It has a terminal of this size.
+    /// Allocates a terminal of this size.
     #[serde(default)]
     pub terminal: Option<TerminalSize>,
 }
 
-/// Whether a text can be the name of a pod's container, or none: nothing in it leads anywhere else.
+/// Returns whether `text` is empty or a pod container name, which is safe to use in paths.
 pub fn is_container_name(text: &str) -> bool {
     text.bytes().all(|it| it.is_ascii_alphanumeric() || matches!(it, b'-' | b'_'))
 }
 
-/// How much a terminal shows, characters.
+/// A terminal's size in characters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TerminalSize {
-    /// Characters in a line.
+    /// Columns.
     pub width: u16,
-    /// Lines.
+    /// Rows.
     pub height: u16,
 }
 
 impl Default for TerminalSize {
-    /// What terminals have had for fifty years.
     fn default() -> Self {
         Self { width: 80, height: 24 }
     }
 }
 
-/// What a command inside of a container is told.
+/// Input to an exec session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ToExec {
-    /// What it reads next.
+    /// Data for stdin.
     Input(#[serde(with = "serde_bytes")] Vec<u8>),
-    /// There is nothing more to read.
+    /// Closes stdin.
     InputEnds,
-    /// Its terminal has another size.
+    /// Resizes the terminal.
     Resize(TerminalSize),
 }
 
-/// What comes of a command inside of a container. When the member hangs up, the command is ended.
+/// Output from an exec session. The command is terminated when the server disconnects.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FromExec {
-    /// The engine has taken it.
+    /// Docker started the command.
     Started,
-    /// It has written something; with a terminal all is of [`Stream::Stdout`].
+    /// Output data. With a terminal, everything is [`Stream::Stdout`].
     Output(Stream, #[serde(with = "serde_bytes")] Vec<u8>),
-    /// It goes on, and has nothing to say.
+    /// A keepalive.
     Alive,
-    /// It has ended.
+    /// The command exited.
     Ended {
         /// Its exit code.
         code: i64,
     },
-    /// It does not run, or nobody knows how it goes on.
+    /// The command did not start, or its status is unknown.
     Failed {
-        /// Why, for people.
+        /// The error message.
         reason: String,
     },
 }
 
-/// Which lines of which containers, of those that are there and of those that were.
+/// Selects log lines from current and past containers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogQuery {
-    /// Of these apps and pods …
+    /// Include these apps and pods.
     #[serde(default)]
     pub apps: Vec<AppId>,
-    /// … and of all in this group, at any depth.
+    /// Also include everything in this group, recursively.
     #[serde(default)]
     pub group: Option<PathId>,
-    /// Of these instances only; of all where there are none.
+    /// Only these instances. Empty means all.
     #[serde(default)]
     pub instances: Vec<InstanceId>,
-    /// Of a pod: of this container only.
+    /// Only this container of a pod.
     #[serde(default)]
     pub container: Option<String>,
-    /// Written at this moment or later, nanoseconds since 1970.
+    /// Inclusive start time, in nanoseconds since the Unix epoch.
     #[serde(default)]
     pub since_ns: Option<u64>,
-    /// Written before this moment, nanoseconds since 1970.
+    /// Exclusive end time, in nanoseconds since the Unix epoch.
     #[serde(default)]
     pub until_ns: Option<u64>,
-    /// No more than the last so many of them; then what comes, where it is followed.
+    /// Return at most this many of the latest existing lines.
     #[serde(default)]
     pub tail: Option<u64>,
-    /// Also what comes from now on, until the member hangs up.
+    /// Keep streaming new lines until the server disconnects.
     #[serde(default)]
     pub follow: bool,
-    /// Of one stream only.
+    /// Only this stream.
     #[serde(default)]
     pub stream: Option<Stream>,
-    /// In which this regular expression is found …
+    /// Only lines that match this regular expression.
     #[serde(default)]
     pub pattern: Option<String>,
-    /// … or is not.
+    /// Invert the match.
     #[serde(default)]
     pub invert: bool,
-    /// Behind these places: what was told before. `since_ns` and `tail` are for containers without one.
+    /// Resume after these cursors. `since_ns` and `tail` apply only to containers without one.
     #[serde(default)]
     pub after: BTreeMap<LogSource, LogPlace>,
     /// Requests a job's exact output instead of lines, where the agent has captured it. Older agents ignore this.
@@ -252,7 +251,7 @@ pub struct LogQuery {
     pub exact: bool,
 }
 
-/// A container, as far as its log goes.
+/// Identifies a container's log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct LogSource {
     /// The instance.
@@ -262,55 +261,55 @@ pub struct LogSource {
     pub container: String,
 }
 
-/// A place between two lines of one container's log. Only its agent can say what it means.
+/// A position between two lines of a container's log. Only its agent can interpret it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct LogPlace {
-    /// The file: when its first line was written, nanoseconds since 1970 …
+    /// The time of the file's first line, in nanoseconds since the Unix epoch.
     pub born_ns: u64,
-    /// … and its number on the disk.
+    /// The file's inode number.
     pub inode: u64,
-    /// Bytes before it in the file.
+    /// The byte offset in the file.
     pub offset: u64,
-    /// So many lines behind it were told all the same.
+    /// Number of lines after the offset that were already sent.
     pub told: u64,
 }
 
-/// What an agent answers to [`Question::Logs`].
+/// A response to [`Question::Logs`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LogAnswer {
-    /// Lines, in the order of their times as far as that was known.
+    /// Lines in best-effort time order.
     Lines(LogLines),
-    /// That was all.
+    /// End of the response.
     End,
-    /// It cannot be answered.
+    /// The query failed.
     Failed {
-        /// Why, for people.
+        /// The error message.
         reason: String,
     },
 }
 
-/// Some lines.
+/// A batch of log lines.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogLines {
-    /// The containers that lines are of.
+    /// The containers that the lines come from.
     pub sources: Vec<LogFrom>,
     /// The lines.
     pub lines: Vec<LoggedLine>,
-    /// Where logs were read to, where that is behind the last line that was wanted.
+    /// Read positions that are past the last matching line.
     #[serde(default)]
     pub places: BTreeMap<LogSource, LogPlace>,
-    /// Where lines were left out that were wanted.
+    /// Gaps where matching lines were dropped.
     #[serde(default)]
     pub skipped: Vec<LogSkipped>,
-    /// All that follows was written at this moment or later, as far as the agent can say, nanoseconds since 1970.
+    /// A best-effort lower bound on the time of later lines, in nanoseconds since the Unix epoch.
     #[serde(default)]
     pub until_ns: u64,
-    /// What had been written when it was asked has been told.
+    /// All lines written before the query have been sent.
     #[serde(default)]
     pub caught_up: bool,
 }
 
-/// A container and whose it is.
+/// A log source and its app.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogFrom {
     /// Its app or pod.
@@ -319,18 +318,18 @@ pub struct LogFrom {
     pub source: LogSource,
 }
 
-/// A line that a container wrote.
+/// A log line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoggedLine {
-    /// Whose: an index into [`LogLines::sources`].
+    /// An index into [`LogLines::sources`].
     pub from: u32,
-    /// When the engine read it, nanoseconds since 1970.
+    /// When Docker read it, in nanoseconds since the Unix epoch.
     pub time_ns: u64,
-    /// Where it was written.
+    /// The stream it was written to.
     pub stream: Stream,
-    /// The line, without its end.
+    /// The line without its terminator.
     pub text: String,
-    /// The place behind it.
+    /// The position after the line.
     pub place: LogPlace,
     /// A chunk of exact output, in place of `text`. See [`LogQuery::exact`].
     #[serde(default, with = "serde_bytes", skip_serializing_if = "Option::is_none")]
@@ -340,103 +339,103 @@ pub struct LoggedLine {
     pub last: bool,
 }
 
-/// Lines that were left out.
+/// A gap in a log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogSkipped {
-    /// Of which container.
+    /// The container.
     pub source: LogSource,
-    /// How many lines; none where nobody can say.
+    /// The number of dropped lines, if known.
     pub lines: Option<u64>,
-    /// Why, for people.
+    /// Why they were dropped.
     pub reason: String,
 }
 
-/// From one measurement of a node's instances to the next, milliseconds. Agents measure at the multiples of it since 1970,
-/// so that what several of them say can be added up.
+/// The sampling interval for resource usage. Samples are aligned to the Unix epoch so that values from different agents
+/// can be summed.
 pub const MEASURED_EVERY_MS: u64 = 5_000;
 
-/// Agents keep so many measurements: those of an hour.
+/// Number of samples that agents retain: one hour's worth.
 pub const MEASUREMENTS_KEPT: u64 = 720;
 
-/// Of which instances is to be told what they used, and when.
+/// Selects the instances and time range for resource usage.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StatsQuery {
-    /// Of these apps and pods; of all where none is named.
+    /// Only these apps and pods. Empty means all.
     #[serde(default)]
     pub apps: Vec<AppId>,
-    /// Of these instances only; of all where none is named.
+    /// Only these instances. Empty means all.
     #[serde(default)]
     pub instances: Vec<InstanceId>,
-    /// From this measurement on, counted from 1970.
+    /// The index of the first sample, counted from the Unix epoch.
     pub first: u64,
-    /// So many measurements are told as one value.
+    /// Number of samples aggregated into each value.
     pub step: u32,
-    /// So many values are told.
+    /// Number of values to return.
     pub count: u32,
 }
 
-/// What an agent answers to [`Question::Stats`].
+/// A response to [`Question::Stats`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StatsAnswer {
-    /// What some of the instances used.
+    /// Usage for a batch of instances.
     Used(Vec<InstanceUse>),
-    /// That was all.
+    /// End of the response.
     End,
-    /// It cannot be answered.
+    /// The query failed.
     Failed {
-        /// Why, for people.
+        /// The error message.
         reason: String,
     },
 }
 
-/// What one instance used.
+/// The resource usage of one instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InstanceUse {
-    /// Which instance.
+    /// The instance.
     pub instance: InstanceId,
     /// Its app or pod.
     pub app: AppId,
-    /// Its number among those of its app on the node, by which Prometheus knows it; the next one gets it when it is gone.
+    /// Its index among the app's instances on the node, used in Prometheus labels. Reused after the instance is gone.
     pub slot: Option<u32>,
-    /// What it asks for, thousandths of a core.
+    /// Requested CPU in millicores.
     pub cpu_milli: u64,
-    /// It may have so much memory. None: as much as there is, or nobody can say.
+    /// The memory limit, or `None` if unlimited or unknown.
     pub memory_limit_bytes: Option<u64>,
-    /// When it was found to have ended, milliseconds since 1970.
+    /// When its exit was detected, in milliseconds since the Unix epoch.
     pub ended_ms: Option<u64>,
-    /// It ended without being told to.
+    /// It exited unexpectedly.
     pub failed: bool,
-    /// What of it cannot be measured, and why.
+    /// Which metrics are unavailable, and why.
     #[serde(default)]
     pub missing: Vec<String>,
-    /// The values, as many as were asked for; none where nothing was measured.
+    /// The requested values, with `None` where there is no sample.
     pub used: Usage<Vec<Option<u64>>>,
 }
 
-/// What is measured: as counted since a container began, as used in a second, or as a row of values.
+/// Resource metrics, as cumulative counters, per-second rates or time series.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Usage<T: Default> {
-    /// Processor time, microseconds; in a second: millionths of a core.
+    /// CPU time in microseconds. As a rate, millionths of a core.
     pub cpu_micro: T,
-    /// Time in which something of it was ready to run and had no processor, microseconds; in a second: millionths.
+    /// Time spent runnable but waiting for a CPU, in microseconds. As a rate, parts per million.
     pub waiting_micro: T,
-    /// Memory that cannot be taken back from it without harm. The highest, where several measurements are one value.
+    /// Non-reclaimable memory. Aggregated by maximum.
     pub memory_bytes: T,
-    /// Processes that the kernel ended for want of memory; never in a second, but as many as there were.
+    /// Processes ended by the OOM killer. Always a count, never a rate.
     pub oom_kills: T,
-    /// What came over its own network.
+    /// Bytes received on its own network.
     pub received_bytes: T,
-    /// What went over its own network.
+    /// Bytes sent on its own network.
     pub sent_bytes: T,
-    /// What was read from disks.
+    /// Bytes read from disk.
     pub read_bytes: T,
-    /// What was written to disks.
+    /// Bytes written to disk.
     pub written_bytes: T,
 }
 
 impl<T: Default> Usage<T> {
-    /// The same of something else.
+    /// Applies a function to each metric.
     pub fn map<U: Default>(self, mut of: impl FnMut(T) -> U) -> Usage<U> {
         Usage {
             cpu_micro: of(self.cpu_micro),
@@ -450,7 +449,7 @@ impl<T: Default> Usage<T> {
         }
     }
 
-    /// Each with its counterpart.
+    /// Pairs each metric with its counterpart in `other`.
     pub fn zip<U: Default>(self, other: Usage<U>) -> Usage<(T, U)> {
         Usage {
             cpu_micro: (self.cpu_micro, other.cpu_micro),

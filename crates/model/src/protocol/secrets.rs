@@ -1,13 +1,13 @@
-//! Secrets on their way to the agent whose instances have them: beside the assignments, which agents keep on disk.
+//! Secrets in transit to agents. They travel separately from assignments, which agents store on disk.
 
 use super::Assignment;
 use crate::{Clear, InstanceId};
 use std::collections::BTreeMap;
 
-/// An instance's secrets, by the names that its app gives them.
+/// An instance's secrets, keyed by the names in its app definition.
 pub type Secrets = BTreeMap<String, Clear>;
 
-/// Puts secrets to the assignments that they came with.
+/// Attaches secrets to the assignments that they arrived with.
 pub fn hand_over(assignments: &mut [Assignment], secrets: Vec<(InstanceId, Secrets)>) {
     let mut secrets: BTreeMap<InstanceId, Secrets> = secrets.into_iter().collect();
     for assignment in assignments {
@@ -15,7 +15,7 @@ pub fn hand_over(assignments: &mut [Assignment], secrets: Vec<(InstanceId, Secre
     }
 }
 
-/// The one way in which values in clear are written and read: between members and agents, on an encrypted link.
+/// The only serialization of plaintext secrets. Used between servers and agents, over TLS.
 pub(crate) mod told {
     use super::{BTreeMap, Clear, InstanceId, Secrets};
     use serde::{Deserialize, Deserializer, Serializer};
@@ -39,12 +39,12 @@ pub(crate) mod told {
         Ok(all.into_iter().map(|(instance, it)| (instance, it.into_iter().map(clear).collect())).collect())
     }
 
-    /// A single value, or none.
+    /// Serializes one optional value.
     pub(in super::super) mod one {
         use super::{ByteBuf, Clear, Deserialize, Deserializer, Serializer};
         use serde::Serialize;
 
-        #[expect(clippy::ref_option, reason = "this is how it is called")]
+        #[expect(clippy::ref_option, reason = "serde requires this signature")]
         pub(in crate::protocol) fn serialize<S: Serializer>(
             value: &Option<Clear>,
             serializer: S,
