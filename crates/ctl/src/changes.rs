@@ -1,12 +1,12 @@
-//! What commits say of a release: how far its version goes up, and what has changed, in words for people.
+//! Derives a release's version bump and release notes from its commits.
 //!
-//! Commits are read as [Conventional Commits](https://www.conventionalcommits.org/en/v1.0.0/) where they are such; others
-//! count as small changes.
+//! Commits are parsed as [Conventional Commits](https://www.conventionalcommits.org/en/v1.0.0/). Others count as patch
+//! changes.
 
 use perf::report::escape_markdown;
 use std::fmt::Write as _;
 
-/// A commit, as far as a release is concerned.
+/// A commit in a release.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Commit {
     pub(crate) sha: String,
@@ -14,27 +14,27 @@ pub(crate) struct Commit {
     pub(crate) body: String,
 }
 
-/// How far a version goes up.
+/// The part of a version to increment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
 pub(crate) enum Bump {
-    /// Something small: 1.2.3 becomes 1.2.4.
+    /// 1.2.3 becomes 1.2.4
     Patch,
-    /// Something new: 1.2.3 becomes 1.3.0.
+    /// 1.2.3 becomes 1.3.0
     Minor,
-    /// Something that breaks others: 1.2.3 becomes 2.0.0.
+    /// 1.2.3 becomes 2.0.0
     Major,
 }
 
-/// The headings of a change log, in order, and which types of commits are beneath each.
+/// The sections of the release notes, in order, with their commit types.
 const PARTS: [(&str, &[&str]); 4] =
-    [("Breaking", &[]), ("New", &["feat"]), ("Mended", &["fix"]), ("Faster", &["perf"])];
+    [("Breaking", &[]), ("New", &["feat"]), ("Fixed", &["fix"]), ("Faster", &["perf"])];
 
-/// What a subject says of itself.
+/// A parsed commit subject.
 struct Subject<'a> {
-    /// `feat`; empty where it says none.
+    /// The type, such as `feat`, or empty.
     kind: &'a str,
     breaks: bool,
-    /// What is left, with its scope.
+    /// The description, prefixed with its scope.
     text: String,
 }
 
@@ -56,7 +56,7 @@ impl Commit {
     }
 }
 
-/// How far these have a version go up.
+/// Returns the bump that these commits require.
 pub(crate) fn bump(commits: &[Commit]) -> Bump {
     let of = |it: &Commit| match it.read() {
         it if it.breaks => Bump::Major,
@@ -66,7 +66,8 @@ pub(crate) fn bump(commits: &[Commit]) -> Bump {
     commits.iter().map(of).max().unwrap_or(Bump::Patch)
 }
 
-/// The version after this one; none where it is not of three numbers. Before 1.0.0 what breaks others is a minor change.
+/// Returns the next version, or `None` if `last` is not `X.Y.Z`. Before 1.0.0, a breaking change bumps the minor
+/// version.
 pub(crate) fn next(last: &str, bump: Bump) -> Option<String> {
     let (prefix, numbers) = last.strip_prefix('v').map_or(("", last), |it| ("v", it));
     let mut parts = numbers.split('.').map(str::parse::<u64>);
@@ -82,7 +83,7 @@ pub(crate) fn next(last: &str, bump: Bump) -> Option<String> {
     Some(format!("{prefix}{major}.{minor}.{patch}"))
 }
 
-/// The change log of a release, in Markdown: what matters to others first, each with its commit.
+/// Renders release notes in Markdown, with breaking changes first.
 pub(crate) fn notes(name: &str, commits: &[Commit]) -> String {
     let read: Vec<_> = commits.iter().map(|it| (it, it.read())).collect();
     let part_of = |it: &Subject<'_>| {
@@ -93,14 +94,14 @@ pub(crate) fn notes(name: &str, commits: &[Commit]) -> String {
     for n in 0..=PARTS.len() {
         let mut there = read.iter().filter(|it| part_of(&it.1) == n).peekable();
         if there.peek().is_some() {
-            let _ = write!(notes, "\n## {}\n\n", PARTS.get(n).map_or("Also", |it| it.0));
+            let _ = write!(notes, "\n## {}\n\n", PARTS.get(n).map_or("Other", |it| it.0));
         }
         for (commit, it) in there {
             let _ = writeln!(notes, "- {} ({})", list_item(&it.text), &commit.sha[..commit.sha.len().min(8)]);
         }
     }
     if commits.is_empty() {
-        notes += "\nNothing has changed.\n";
+        notes += "\nNo changes.\n";
     }
     notes
 }
@@ -125,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn a_version_goes_up_as_far_as_its_commits_say() {
+    fn bumps_version_by_commit_type() {
         for (subject, body, last, expect) in [
             ("fix: a typo", "", "1.2.3", "1.2.4"),
             ("whatever: Somebody wrote", "", "1.2.3", "1.2.4"),
@@ -159,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn notes_say_first_what_matters_to_others() {
+    fn notes_list_breaking_changes_first() {
         let commits = [
             commit("1111111111", "fix(api): rounding", ""),
             commit("2222222222", "Merge pull request #7", ""),
@@ -177,15 +178,15 @@ mod tests {
 
 - sorting (33333333)
 
-## Mended
+## Fixed
 
 - api: rounding (11111111)
 
-## Also
+## Other
 
 - Merge pull request \\#7 (22222222)
 ";
         assert_eq!(notes("1.4.0", &commits), expect);
-        assert_eq!(notes("1.4.1", &[]), "# 1.4.1\n\nNothing has changed.\n");
+        assert_eq!(notes("1.4.1", &[]), "# 1.4.1\n\nNo changes.\n");
     }
 }

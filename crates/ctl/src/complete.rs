@@ -1,4 +1,4 @@
-//! What shells complete: verbs, options, and the names of what there is in the cluster.
+//! Shell completion of commands, options and the names of cluster objects.
 
 use crate::client::contexts::Contexts;
 use crate::client::remote::Request;
@@ -14,19 +14,18 @@ use std::ffi::OsStr;
 use std::time::Duration;
 use wire::{v2, v3};
 
-/// Who presses Tab waits no longer for names: then there are none.
+/// Completion offers no names if the lookup takes longer.
 const PATIENCE: Duration = Duration::from_millis(300);
 
-/// The variable by which the scripts that `ekiden completions` prints ask.
+/// The variable that the scripts from `ekiden completions` set to request completions.
 pub(crate) const VARIABLE: &str = "COMPLETE";
 
-/// Answers a shell that asks what may follow, and ends the process; does nothing where none asks. To be called before
-/// anything is printed.
+/// Handles a completion request and exits, or does nothing if there is none. Call it before printing anything.
 pub fn complete(program: fn() -> Command) {
     CompleteEnv::with_factory(move || with_names(program(), &[])).var(VARIABLE).complete();
 }
 
-/// What an argument names.
+/// The kind of object that an argument names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Noun {
     App,
@@ -39,16 +38,16 @@ enum Noun {
     Node,
     Orphan,
     Environment,
-    /// An environment among the previews, by what stands behind them.
+    /// A preview environment, by its path below `/previews/`.
     Preview,
     Context,
     File,
 }
 
-/// The same grammar, whose arguments know what there is. Which noun an argument is follows from the verb and from what the
-/// argument is called: a new verb that keeps to the house's words has it by itself.
+/// Attaches completers to the arguments. The kind of object is inferred from the command and argument names, so new
+/// commands that follow the naming convention get completion automatically.
 fn with_names(command: Command, verbs: &[String]) -> Command {
-    // All at once: an argument that is changed alone goes behind the others.
+    // Modify all arguments at once, because modifying a single one moves it to the end.
     let command = command.mut_args(|it| match noun(verbs, &it) {
         None => it,
         Some(Noun::File) => it.value_hint(ValueHint::FilePath),
@@ -95,7 +94,7 @@ fn candidates(noun: Noun, typed: &OsStr) -> Vec<CompletionCandidate> {
     let typed = typed.to_string_lossy();
     let names = runtime().map(|it| {
         let names = it.block_on(async { tokio::time::timeout(PATIENCE, names(noun)).await });
-        // A server's name may still be looked up.
+        // A DNS lookup may still be in progress.
         it.shutdown_background();
         names
     });
@@ -104,7 +103,7 @@ fn candidates(noun: Noun, typed: &OsStr) -> Vec<CompletionCandidate> {
     matching.map(CompletionCandidate::new).collect()
 }
 
-/// A name that begins as it was typed: ids may be typed without their slash.
+/// Matches a name against a prefix, which may omit the leading slash.
 fn matching<'a>(name: &'a str, typed: &str) -> Option<&'a str> {
     let name = if typed.is_empty() || typed.starts_with('/') { name } else { name.trim_start_matches('/') };
     name.starts_with(typed).then_some(name)
@@ -114,7 +113,7 @@ fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()
 }
 
-/// No more than the name of anything.
+/// Any object with an ID.
 #[derive(Deserialize)]
 struct Named {
     id: String,
@@ -152,7 +151,7 @@ async fn names(noun: Noun) -> Result<Vec<String>> {
         }
         Noun::Deployment => {
             let (list, _) = session.ask::<v3::DeploymentList>(Request::get("/v3/deployments")).await?;
-            // Those under way, and the last ones before.
+            // Active and recent deployments.
             list.deployments.into_iter().rev().take(20).map(|it| it.id).collect()
         }
         Noun::Task => {
@@ -180,7 +179,7 @@ async fn names(noun: Noun) -> Result<Vec<String>> {
     })
 }
 
-/// The cluster that the line names which is being typed.
+/// Extracts the connection options from the command line being completed.
 fn global(words: impl Iterator<Item = String>) -> Global {
     let words: Vec<String> = words.collect();
     let value = |option: &str| {
@@ -213,7 +212,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_completed_as_they_are_typed() {
+    fn completes_with_or_without_leading_slash() {
         for (typed, expect) in
             [("", Some("/demo/web")), ("/de", Some("/demo/web")), ("demo/", Some("demo/web")), ("web", None)]
         {
@@ -222,14 +221,14 @@ mod tests {
     }
 
     #[test]
-    fn the_line_says_which_cluster_is_asked() {
+    fn reads_cluster_options_from_the_line() {
         let words = "ekiden -- ekiden --url=http://a --context b app show".split(' ').map(str::to_owned);
         let global = global(words);
         assert_eq!((global.url.as_deref(), global.context.as_deref()), (Some("http://a"), Some("b")));
     }
 
     #[test]
-    fn every_argument_that_names_something_is_completed() {
+    fn every_name_argument_has_a_completer() {
         fn missing(command: &Command, verbs: &[String], found: &mut Vec<String>) {
             for it in command.get_positionals().filter(|it| noun(verbs, it).is_none()) {
                 found.push(format!("{} {}", verbs.join(" "), it.get_id()));
@@ -240,7 +239,7 @@ mod tests {
         }
         let mut found = Vec::new();
         missing(&crate::grammar("ekiden"), &[], &mut found);
-        // Numbers, new names, assignments, shells, commands, and what is in an image.
+        // Numbers, new names, assignments, shells, commands and images.
         let known = [
             "init id",
             "migrate marathon",

@@ -1,22 +1,22 @@
-//! What differs between two definitions, field by field: what a server has before and after an update, or two releases.
+//! Formats field-level differences between two definitions.
 
 use serde_json::{Map, Value};
 use wire::definition::BESIDE;
 use wire::v3::FieldChange;
 
-/// Longer values are not printed, only that they changed.
+/// Longer values are omitted.
 const VALUE_MAX: usize = 40;
 
-/// More changes are counted, not printed.
+/// Further changes are only counted.
 const LINES_MAX: usize = 12;
 
-/// The lines for two apps as they are printed; what is beside their definitions does not count.
+/// Diffs two apps as the API returns them, ignoring status fields.
 pub(crate) fn between(before: &Value, after: &Value) -> Vec<String> {
     lines(&wire::diff::changes(&definition(before), &definition(after)))
 }
 
-/// `~ cpus 0.5 → 0.75`, `+ env.FOO`, `- healthChecks(0).path /ok`. Values of the environment are not printed: logs of
-/// CI jobs are read by many.
+/// Formats changes as `~ cpus 0.5 → 0.75`, `+ env.FOO` or `- healthChecks(0).path /ok`. Environment values are omitted,
+/// because CI logs are widely readable.
 pub(crate) fn lines(changes: &[FieldChange]) -> Vec<String> {
     let mut lines: Vec<String> = changes.iter().map(line).collect();
     if lines.len() > LINES_MAX {
@@ -43,7 +43,7 @@ fn plain(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
-/// An app's definition, without what is printed beside it. It may say no more than a file does.
+/// Returns an app's definition without status fields. It may be partial, as in a file.
 fn definition(app: &Value) -> Map<String, Value> {
     let fields = app.as_object().into_iter().flatten().filter(|it| !BESIDE.contains(&it.0.as_str()));
     fields.map(|(name, it)| (name.clone(), it.clone())).collect()
@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_is_told_by_field_and_secrets_are_not() {
+    fn lists_changed_fields_without_env_values() {
         let changes = [
             change("/cpus", json!(0.5), json!(0.75)),
             change("/env/A", json!("old"), json!("new")),
@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_beside_a_definition_does_not_count() {
+    fn ignores_status_fields() {
         let before = json!({ "id": "/web", "cpus": 0.5, "version": "1", "tasksRunning": 1 });
         let after = json!({ "id": "/web", "cpus": 0.75, "version": "2", "tasksRunning": 2 });
         assert_eq!(between(&before, &after), ["~ cpus 0.5 → 0.75"]);
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn definitions_that_say_little_differ_in_what_they_say() {
+    fn diffs_partial_definitions() {
         let app = |image: &str| json!({ "id": "/web", "container": { "docker": { "image": image } } });
         let mut more = app("web:2");
         more["instances"] = json!(3);
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn many_changes_are_counted() {
+    fn truncates_long_diffs() {
         let changes: Vec<_> = (0..20).map(|n| change(&format!("/labels/{n}"), Value::Null, json!("x"))).collect();
         let lines = lines(&changes);
         assert_eq!((lines.len(), lines[12].as_str()), (13, "and 8 more changes"));

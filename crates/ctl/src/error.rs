@@ -1,52 +1,52 @@
-//! What can go wrong, as people read it and as a CI counts it.
+//! CLI errors and their exit codes.
 
 use crate::text;
 use std::fmt;
 use std::process::ExitCode;
 
-/// Decides the exit code; `docs/cli.md` lists them, and one test holds each.
+/// The kind of error, which determines the exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// Something that should not happen.
+    /// An unexpected error.
     Unexpected,
-    /// A plan has changes, and was asked to say so by its end.
+    /// `plan --detailed-exit-code` found changes.
     Differs,
     /// A deployment failed.
     Failed,
-    /// The client waited long enough; the deployment goes on.
+    /// The wait timed out. The deployment continues.
     TimedOut,
-    /// A deployment failed or was given up, and what was before it is back.
+    /// A deployment failed or was abandoned, and was rolled back.
     RolledBack,
-    /// A deployment under way holds the app, or it was changed meanwhile.
+    /// Another deployment locks the app, or it was modified concurrently.
     Locked,
-    /// A build is worse than the one before, by more than is allowed.
+    /// A performance regression exceeds the allowed threshold.
     Slower,
-    /// No node takes what is wanted.
+    /// No node can run the instances.
     CannotPlace,
-    /// A deployment was cancelled, or a newer one took over.
+    /// A deployment was cancelled or superseded.
     Overtaken,
-    /// The command line is wrong.
+    /// The command line is invalid.
     Usage,
-    /// An app definition is wrong.
+    /// An app definition is invalid.
     Invalid,
-    /// What was named does not exist.
+    /// The named object does not exist.
     NotFound,
-    /// No server answers, or none of them leads.
+    /// No server is reachable, or there is no leader.
     Unreachable,
-    /// Not now; the same again later may do.
+    /// A temporary failure. A retry may succeed.
     Temporary,
-    /// The server does not know who asks, or does not let him.
+    /// Authentication or authorization failed.
     Denied,
-    /// The user interrupted; the deployment goes on.
+    /// The user interrupted the command. The deployment continues.
     Interrupted,
-    /// Who reads our output has closed it: no error at all.
+    /// The output pipe was closed, which is not a failure.
     ClosedPipe,
-    /// A command that ran inside of a container ended with this code, and has said itself why.
+    /// A command in a container exited with this code and printed its own error.
     Inside(u8),
 }
 
 impl Kind {
-    /// All that there are, by their codes, but those of other programs.
+    /// All kinds in exit code order, except for the exit codes of other programs.
     pub const ALL: [Self; 17] = [
         Self::ClosedPipe,
         Self::Unexpected,
@@ -67,31 +67,31 @@ impl Kind {
         Self::Interrupted,
     ];
 
-    /// What its code says, for people.
+    /// Describes the exit code.
     pub const fn meaning(self) -> &'static str {
         match self {
-            Self::ClosedPipe => "done, or already as wanted (unchanged)",
-            Self::Unexpected => "something unexpected; of doctor: something is wrong",
-            Self::Differs => "plan --detailed-exit-code: something would change",
+            Self::ClosedPipe => "success, or nothing to change",
+            Self::Unexpected => "unexpected error; for doctor, problems were found",
+            Self::Differs => "plan --detailed-exit-code: there are changes",
             Self::Failed => "the deployment failed; with --fail-fast, an instance failed",
-            Self::TimedOut => "--timeout is over; the deployment goes on",
-            Self::RolledBack => "the deployment failed or was given up, and what was before is back",
-            Self::Locked => "held by another deployment, changed meanwhile, or there already",
-            Self::Slower => "perf: the build is slower, or takes more, than is allowed",
-            Self::CannotPlace => "no node takes what is wanted",
-            Self::Overtaken => "the deployment was cancelled, or a newer one took over",
-            Self::Usage => "the command line is wrong",
-            Self::Invalid => "an app file or a definition is wrong",
-            Self::NotFound => "what was named does not exist",
-            Self::Unreachable => "no server answers, or the cluster has no leader",
-            Self::Temporary => "not now: the same again later may do",
-            Self::Denied => "the token is missing, not good any more, or does not allow it",
-            Self::Inside(_) => "of exec: the command's own",
-            Self::Interrupted => "interrupted, or a question was answered with no; a deployment under way goes on",
+            Self::TimedOut => "--timeout expired; the deployment continues",
+            Self::RolledBack => "the deployment failed or was abandoned, and was rolled back",
+            Self::Locked => "locked by another deployment, modified concurrently, or already exists",
+            Self::Slower => "perf: a regression exceeds the allowed threshold",
+            Self::CannotPlace => "no node can run the instances",
+            Self::Overtaken => "the deployment was cancelled or superseded",
+            Self::Usage => "invalid command line",
+            Self::Invalid => "invalid app file or definition",
+            Self::NotFound => "not found",
+            Self::Unreachable => "no server is reachable, or the cluster has no leader",
+            Self::Temporary => "temporary failure; try again later",
+            Self::Denied => "the token is missing, expired or revoked, or lacks permission",
+            Self::Inside(_) => "exec: the command's own exit code",
+            Self::Interrupted => "interrupted, or a prompt was declined; a running deployment continues",
         }
     }
 
-    /// The process's exit code.
+    /// Returns the process exit code.
     pub const fn code(self) -> u8 {
         match self {
             Self::ClosedPipe => 0,
@@ -122,30 +122,30 @@ impl From<Kind> for ExitCode {
     }
 }
 
-/// Why a verb did not do as asked: what failed, where, why, and what may help.
+/// A command's error: a message with an optional location, details and hint.
 #[derive(Clone, Debug)]
 pub struct Error {
-    /// Decides the exit code.
+    /// Determines the exit code.
     pub kind: Kind,
-    /// The server's code for it, such as `E0142`: `ekiden explain` has its page.
+    /// The server's error code, such as `E0142`, for `ekiden explain`.
     pub code: Option<Box<str>>,
-    /// What failed, and why.
+    /// The message.
     pub what: Box<str>,
-    /// Where it failed: a file with line and column, or a request.
+    /// The location: a file position or a request.
     pub at: Option<Box<str>>,
-    /// More of why, one thing a line.
+    /// Additional lines of detail.
     pub details: Vec<String>,
-    /// What is wrong with what was sent: a place in it, and why.
+    /// Validation errors, as pairs of path and message.
     pub violations: Vec<(String, String)>,
-    /// What may help.
+    /// A suggested fix.
     pub hint: Option<Box<str>>,
 }
 
-/// The result of all that a verb does.
+/// The result of a command.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 impl Error {
-    /// An error without place, details or hint.
+    /// Creates an error with only a message.
     pub fn new(kind: Kind, what: impl Into<String>) -> Self {
         Self {
             kind,
@@ -158,13 +158,13 @@ impl Error {
         }
     }
 
-    /// Says where.
+    /// Sets the location.
     #[must_use]
     pub fn at(self, place: impl Into<String>) -> Self {
         Self { at: Some(place.into().into()), ..self }
     }
 
-    /// Adds one more line of why.
+    /// Adds a line of detail.
     #[must_use]
     pub fn detail(mut self, line: impl Into<String>) -> Self {
         self.details.push(line.into());
@@ -181,7 +181,7 @@ impl Error {
         Self::new(Kind::Inside(141), format!("the output pipe was closed; {consequence}"))
     }
 
-    /// Says what may help.
+    /// Sets the hint.
     #[must_use]
     pub fn hint(self, hint: impl Into<String>) -> Self {
         Self { hint: Some(hint.into().into()), ..self }
@@ -189,7 +189,7 @@ impl Error {
 }
 
 impl fmt::Display for Error {
-    /// Several lines, each ended, with nothing in them that could steer a terminal.
+    /// Writes newline-terminated lines, with terminal control characters removed.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let code = self.code.as_ref().map(|it| format!(" {}", text::line(it))).unwrap_or_default();
         writeln!(f, "error{code}: {}", text::block(&grouped(&self.what)))?;
@@ -242,7 +242,7 @@ impl From<std::io::Error> for Error {
     /// For writes to stdout.
     fn from(err: std::io::Error) -> Self {
         match err.kind() {
-            std::io::ErrorKind::BrokenPipe => Self::new(Kind::ClosedPipe, "the reader of the output is gone"),
+            std::io::ErrorKind::BrokenPipe => Self::new(Kind::ClosedPipe, "the output pipe was closed"),
             _ => Self::new(Kind::Unexpected, format!("cannot write the output: {err}")),
         }
     }
@@ -253,7 +253,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_problem_that_several_apps_share_is_printed_once() {
+    fn groups_apps_with_the_same_problem() {
         let list = "app '/a' names x: wrong; see y; app '/b' names z; app '/c' names x: wrong; see y; and 3 more";
         let expect = "app '/a' names x: wrong; see y\n    also in: /c\n  app '/b' names z\n  and 3 more";
         assert_eq!(grouped(list), expect);

@@ -1,4 +1,4 @@
-//! Deployments, watched until they end or until nobody wants to wait any longer.
+//! Watches deployments until they finish or the wait times out.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -11,46 +11,44 @@ use tokio::time::Instant;
 use wire::v2::{AppInfo, AppSingle, PodStatus, Queue, QueueItem};
 use wire::v3::{Change, Evidence, InstanceCounts};
 
-/// How to wait for a deployment's end.
+/// Options for waiting for a deployment.
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct Wait {
-    /// Wait until the deployment has ended, and show how far it is
+    /// Wait for the deployment to finish and show its progress
     #[arg(id = "wait", short, long)]
     pub(crate) is_wanted: bool,
-    /// Wait so long at most; the deployment itself goes on
+    /// The maximum time to wait; the deployment continues after a timeout
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = wire::time::parse_duration)]
     pub(crate) timeout: Duration,
-    /// Do not wait for better times: end as soon as an instance fails or no node takes one
+    /// Stop waiting as soon as an instance fails or cannot be placed
     #[arg(long)]
     pub(crate) fail_fast: bool,
-    /// Say only what takes long: it is a small part of something else.
+    /// Report only slow steps, because the deployment is part of a larger command.
     #[arg(skip)]
     pub(crate) is_terse: bool,
 }
 
-/// How a deployment ended for us.
+/// The outcome of watching a deployment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// Every change is as wanted.
     Succeeded,
-    /// The server gave up.
     Failed,
-    /// Taken back by this deployment.
+    /// Rolled back by the given deployment.
     RolledBack(Option<String>),
-    /// Overtaken by this deployment.
+    /// Superseded by the given deployment.
     Superseded(Option<String>),
-    /// Ended by a user where it stood.
+    /// Cancelled by a user, without a rollback.
     Cancelled,
-    /// It goes on: we waited long enough.
+    /// Still running, but the wait timed out.
     TimedOut,
-    /// It goes on: no node takes what it wants.
+    /// Still running, but no node can run its instances.
     CannotPlace,
-    /// It goes on: an instance failed, and we did not want to wait for another.
+    /// Still running, but an instance failed and `--fail-fast` is set.
     InstanceFailed,
 }
 
 impl Verdict {
-    /// The word for programs.
+    /// Returns the value for machine-readable output.
     pub(crate) const fn word(&self) -> &'static str {
         match self {
             Self::Succeeded => "succeeded",
@@ -64,34 +62,34 @@ impl Verdict {
         }
     }
 
-    /// Whether the deployment itself is still under way.
+    /// Returns whether the deployment is still running.
     pub(crate) const fn goes_on(&self) -> bool {
         matches!(self, Self::TimedOut | Self::CannotPlace | Self::InstanceFailed)
     }
 }
 
-/// A watched deployment's end.
+/// The result of watching a deployment.
 #[derive(Clone, Debug)]
 pub(crate) struct End {
     pub(crate) deployment: String,
-    /// The version that its apps move to.
+    /// The target version of its apps.
     pub(crate) version: String,
     pub(crate) verdict: Verdict,
-    /// The apps that it changes, and what each came to: `is live  3/3 healthy`.
+    /// The affected apps and their final status, such as `is live  3/3 healthy`.
     pub(crate) apps: Vec<(String, String)>,
-    /// What it waited for last.
+    /// What it was last waiting for.
     pub(crate) reasons: Vec<String>,
-    /// How instances of it failed, and what they left behind.
+    /// Diagnostics of failed instances.
     pub(crate) evidence: Vec<Evidence>,
-    /// From the first look to the end.
+    /// The time since the first poll.
     pub(crate) took: Duration,
 }
 
-/// So many looks more are taken at a deployment that failed, until what its instances left behind is there: their agents
-/// have it milliseconds after their end.
+/// Extra polls of a failed deployment, to wait for its failure diagnostics. Agents collect them milliseconds after an
+/// instance exits.
 const EVIDENCE_LOOKS: u32 = 10;
 
-/// Watches deployments until all have ended, or the time is over.
+/// Watches deployments until all have finished or the timeout expires.
 pub(crate) async fn follow(session: &mut Session<'_>, ids: Vec<String>, wait: &Wait) -> Result<Vec<End>> {
     let began_at = Instant::now();
     let began_ms = session.now_ms();
@@ -121,7 +119,7 @@ pub(crate) async fn follow(session: &mut Session<'_>, ids: Vec<String>, wait: &W
         tokio::time::sleep(look.min(left)).await;
         look = (look + session.pace().look / 16).min(session.pace().look * 6);
     }
-    // The last state is a line of its own where lines are kept.
+    // In line-by-line output, print the final state too.
     if !session.draws_in_place() {
         show(session, &mut progress, &watched);
     }
@@ -155,29 +153,29 @@ async fn queue(session: &Session<'_>) -> Queue {
     session.ask::<Queue>(Request::get("/v2/queue")).await.map_or_else(|_| Queue::default(), |it| it.0)
 }
 
-/// One deployment under watch.
+/// A deployment being watched.
 struct Watched {
     id: String,
     version: String,
     apps: Vec<AppSeen>,
     reasons: Vec<String>,
-    /// Why the last look failed, if it did.
+    /// The error of the last poll, if it failed.
     silent: Option<String>,
     verdict: Option<Verdict>,
     /// Whether the server last reported the deployment as in progress.
     is_running: bool,
     evidence: Vec<Evidence>,
-    /// So many looks are left for it.
+    /// The remaining extra polls for diagnostics.
     looks_left: u32,
     took: Duration,
 }
 
-/// An app of a watched deployment, as last seen.
+/// The last observed state of an app in a watched deployment.
 struct AppSeen {
     id: String,
-    /// `2/3 healthy`.
+    /// For example, `2/3 healthy`.
     count: String,
-    /// What it is in the end: `is live`, `is removed`.
+    /// Its final status, such as `is live` or `is removed`.
     done: &'static str,
     /// A failure since the deployment began.
     failure: Option<String>,
@@ -191,7 +189,7 @@ impl Watched {
         Self { id, version, apps, reasons, silent, verdict, is_running: true, evidence, looks_left, took }
     }
 
-    /// Asks how far it is. A cluster that does not answer now, as while it elects a leader, is asked again.
+    /// Polls the deployment. Temporary failures, such as during a leader election, are retried on the next poll.
     async fn look(&mut self, session: &Session<'_>, wait: &Wait) -> Result<()> {
         match self.try_look(session, wait).await {
             Ok(()) => self.silent = None,
@@ -209,7 +207,7 @@ impl Watched {
             apps.push(look_at_app(session, change, &seen.version).await?);
         }
         self.reasons = match &apps[..] {
-            // Who asks for one app knows which it is.
+            // With a single app, its name is redundant.
             [one] => seen.waiting.iter().map(|it| without_name(it, &one.id)).collect(),
             _ => seen.waiting,
         };
@@ -237,7 +235,7 @@ impl Watched {
         self.verdict = Some(if self.cannot_place(queue) { Verdict::CannotPlace } else { Verdict::TimedOut });
     }
 
-    /// Whether an app of it waits for nothing but a node that takes an instance.
+    /// Returns whether an app is waiting only for a node that can run it.
     fn cannot_place(&self, queue: &Queue) -> bool {
         let ours = queue.queue.iter().filter(|it| self.apps.iter().any(|app| app.id == it.id()));
         ours.filter(|it| it.delay.overdue).any(declines_everywhere)
@@ -265,15 +263,15 @@ fn without_name(sentence: &str, app: &str) -> String {
 }
 
 fn unknown(err: Error) -> Error {
-    if err.kind == Kind::NotFound { err.hint("`ekiden deployment list --all` shows which are known") } else { err }
+    if err.kind == Kind::NotFound { err.hint("list deployments with `ekiden deployment list --all`") } else { err }
 }
 
-/// Whether more than that it failed is known.
+/// Returns whether any details of the failure are available.
 fn is_told(it: &Evidence) -> bool {
     !it.lines.is_empty() || it.exit_code.is_some() || it.missing.is_some()
 }
 
-/// What a status means; none while the deployment is under way.
+/// Maps a status to an outcome, or `None` while the deployment is running.
 fn verdict(status: &str, by: Option<String>) -> Option<Verdict> {
     Some(match status {
         "running" => return None,
@@ -321,7 +319,7 @@ async fn look_at_app(session: &Session<'_>, change: &Change, version: &str) -> R
     Ok(AppSeen { id, count: count(&info, change.instances), done, failure })
 }
 
-/// A pod, which is no app.
+/// Polls a pod's status.
 async fn look_at_pod(session: &Session<'_>, change: &Change, version: &str) -> Result<Option<AppSeen>> {
     let request = Request::get(format!("/v2/pods{}::status", change.app));
     let Some((pod, _)) = session.ask_if_there::<PodStatus>(request).await? else { return Ok(None) };
@@ -335,7 +333,7 @@ async fn look_at_pod(session: &Session<'_>, change: &Change, version: &str) -> R
     Ok(Some(AppSeen { id: change.app.clone(), count, done, failure }))
 }
 
-/// `2/3 healthy`, and how many old ones are still there. Where instances are replaced only new ones count.
+/// Formats `2/3 healthy` and the number of old instances. During a replacement, only new instances count as healthy.
 pub(crate) fn count(info: &AppInfo, counts: Option<InstanceCounts>) -> String {
     let has_checks = !info.app.health_checks.is_empty();
     let seen = if has_checks { info.tasks_healthy } else { info.tasks_running };
@@ -349,14 +347,14 @@ fn counted(has_checks: bool, counts: Option<InstanceCounts>, seen: (u32, u32)) -
     format!("{n}/{wanted} {word}{old}")
 }
 
-/// Whether no node takes an instance.
+/// Returns whether every node rejected the instance.
 pub(crate) fn declines_everywhere(item: &QueueItem) -> bool {
     let summary = &item.processed_offers_summary;
     let declined: u32 = summary.reject_summary_last_offers.iter().flatten().map(|it| it.declined).sum();
     f64::from(declined) >= summary.processed_offers_count.0
 }
 
-/// How an instance failed, and the last that it wrote.
+/// Formats an instance's failure and its last log lines.
 pub(crate) fn evidence_lines(it: &Evidence) -> Vec<String> {
     let mut lines = vec![format!("last failure of {} on {}: {}", it.app, it.node, it.message)];
     let mut facts = Vec::new();
@@ -381,7 +379,7 @@ pub(crate) fn evidence_lines(it: &Evidence) -> Vec<String> {
     lines
 }
 
-/// The time of day of a moment, to the second: `2026-11-28T06:12:01.123456789Z` is `06:12:01`.
+/// Returns the time of day of a timestamp: `2026-11-28T06:12:01.123456789Z` gives `06:12:01`.
 fn clock_of(at: &str) -> &str {
     at.split_once('T').and_then(|(_, it)| it.get(..8)).unwrap_or(at)
 }

@@ -1,4 +1,4 @@
-//! Clusters that a person knows by name: where each is, and by which CA it is known.
+//! Contexts: named clusters with their URL, CA and token file.
 
 use crate::error::{Error, Kind, Result};
 use http_client::tls::{Fingerprint, Trust};
@@ -7,45 +7,42 @@ use std::collections::BTreeMap;
 use std::io::{ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 
-/// The name of the file, in the person's directory of configurations.
+/// The file's path within the user's configuration directory.
 const FILE: &str = "ekiden/contexts.yaml";
 
-/// The clusters of a person, as their file has them.
+/// The contents of the contexts file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Contexts {
-    /// The one that counts where none is named.
+    /// The default context.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) current: Option<String>,
-    /// All of them, by name.
     #[serde(default)]
     pub(crate) contexts: BTreeMap<String, Context>,
 }
 
-/// A cluster.
+/// The connection settings for a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Context {
-    /// Its servers, separated by commas.
+    /// Comma-separated server URLs.
     pub(crate) url: String,
-    /// A file with the certificate of its CA.
+    /// The path of the CA certificate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) ca: Option<PathBuf>,
-    /// The fingerprint of its CA.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) ca_fingerprint: Option<Fingerprint>,
-    /// A file with the person's token there.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) token_file: Option<PathBuf>,
 }
 
 impl Context {
-    /// A cluster of which nothing else is known.
+    /// Creates a context with only a URL.
     fn at(url: String) -> Self {
         Self { url, ca: None, ca_fingerprint: None, token_file: None }
     }
 
-    /// By which CA its servers are known.
+    /// Returns how to verify the servers' certificates.
     pub(crate) fn trust(&self) -> Trust {
         match (&self.ca_fingerprint, &self.ca) {
             (Some(it), _) => Trust::Authority(it.clone()),
@@ -56,12 +53,12 @@ impl Context {
 }
 
 impl Contexts {
-    /// Where the file is, below this directory of configurations.
+    /// Returns the file's path within `config_dir`.
     pub(crate) fn path(config_dir: &Path) -> PathBuf {
         config_dir.join(FILE)
     }
 
-    /// Reads the file; one that is not there has none.
+    /// Reads the file. A missing file has no contexts.
     pub(crate) fn read(path: &Path) -> Result<Self> {
         let text = match std::fs::read_to_string(path) {
             Ok(text) => text,
@@ -71,12 +68,12 @@ impl Contexts {
             }
         };
         serde_saphyr::from_str(&text).map_err(|err| {
-            let err = Error::new(Kind::Usage, format!("the file of contexts is wrong: {err}"));
-            err.at(path.display().to_string()).hint("mend it, or remove it and add the contexts again")
+            let err = Error::new(Kind::Usage, format!("invalid contexts file: {err}"));
+            err.at(path.display().to_string()).hint("fix the file, or remove it and add the contexts again")
         })
     }
 
-    /// Writes the file whole, or leaves the old one.
+    /// Replaces the file atomically.
     pub(crate) fn write(&self, path: &Path) -> Result<()> {
         let failed = |err: &dyn std::fmt::Display| {
             Error::new(Kind::Unexpected, format!("cannot write {}: {err}", path.display()))
@@ -92,21 +89,21 @@ impl Contexts {
         write().map_err(|err| failed(&err))
     }
 
-    /// The context of this name.
+    /// Looks up a context by name.
     pub(crate) fn get(&self, name: &str) -> Result<&Context> {
         self.contexts.get(name).ok_or_else(|| {
-            let err = Error::new(Kind::NotFound, format!("there is no context `{name}`"));
+            let err = Error::new(Kind::NotFound, format!("context `{name}` not found"));
             let names: Vec<&str> = self.contexts.keys().map(String::as_str).collect();
             match (wire::definition::nearest(name, &names), &names[..]) {
                 (Some(it), _) => err.hint(format!("did you mean `{it}`?")),
-                (None, []) => err.hint("`ekiden context add NAME URL` makes one"),
-                (None, names) => err.hint(format!("there are {}", names.join(", "))),
+                (None, []) => err.hint("create one with `ekiden context add NAME URL`"),
+                (None, names) => err.hint(format!("available contexts: {}", names.join(", "))),
             }
         })
     }
 }
 
-/// Where a cluster is, of what was typed, what the environment says and what the file has.
+/// The connection options from the command line.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Choice {
     pub(crate) url: Option<String>,
@@ -116,27 +113,28 @@ pub(crate) struct Choice {
     pub(crate) token_file: Option<PathBuf>,
 }
 
-/// Where a cluster answers that nobody named.
+/// The URL to use if none is configured.
 const DEFAULT_URL: &str = "http://127.0.0.1:8080";
 
-/// What the environment says.
+/// Looks up an environment variable.
 type Var<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 impl Choice {
-    /// The URL that stands in place of a context.
+    /// Returns the URL that overrides any context.
     fn url(&self, var: Var<'_>) -> Option<String> {
         let named = || var("EKIDEN_URL").filter(|it| !it.is_empty() && self.context.is_none());
         self.url.clone().or_else(named)
     }
 
-    /// The name of the context that counts, where one does.
+    /// Returns the name of the selected context, if any.
     pub(crate) fn name(&self, var: Var<'_>, known: &Contexts) -> Option<String> {
         let named = || var("EKIDEN_CONTEXT").filter(|it| !it.is_empty());
         let name = self.context.clone().or_else(named).or_else(|| known.current.clone());
         name.filter(|_| self.url(var).is_none())
     }
 
-    /// What was typed wins over the environment, and that over the file; of each, a URL over a name.
+    /// Resolves the connection settings. Flags override the environment, which overrides the file. At each level, a URL
+    /// overrides a context name.
     pub(crate) fn decide(&self, var: Var<'_>, contexts: &Path) -> Result<Context> {
         let mut chosen = if let Some(url) = self.url(var) {
             Context::at(url)
@@ -152,7 +150,7 @@ impl Choice {
         let fingerprint = var("EKIDEN_CA_FINGERPRINT").map(|it| it.parse()).transpose();
         let fingerprint =
             fingerprint.map_err(|why: String| Error::new(Kind::Usage, format!("EKIDEN_CA_FINGERPRINT: {why}")))?;
-        // A CA that is nearer takes the place of the other one, in whatever way each is named.
+        // A CA from a higher level replaces both the file and the fingerprint.
         let typed = (self.ca.clone(), self.ca_fingerprint.clone());
         let nearest = [typed, (path("EKIDEN_CA_FILE"), fingerprint)].into_iter().find(|it| *it != (None, None));
         if let Some(nearest) = nearest {
@@ -168,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_typed_wins_over_the_environment_and_that_over_the_file() {
+    fn flags_override_environment_and_file() {
         let dir = tempfile::tempdir().unwrap();
         let path = Contexts::path(dir.path());
         let context =
@@ -200,7 +198,7 @@ mod tests {
         let digits = "0123456789abcdef".repeat(2);
         let var = |name: &str| (name == "EKIDEN_CA_FINGERPRINT").then(|| digits.clone());
         let pinned = Choice { context: Some("prod".to_owned()), ..Choice::default() }.decide(&var, &path).unwrap();
-        assert_eq!(pinned.trust(), Trust::Authority(digits.parse().unwrap()), "in place of the file");
+        assert_eq!(pinned.trust(), Trust::Authority(digits.parse().unwrap()), "the fingerprint replaces the file");
         let none = dir.path().join("none");
         assert_eq!(Choice::default().decide(&|_| None, &none).unwrap(), context(DEFAULT_URL, None));
         let unknown =
@@ -209,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_wrong_is_shown_and_not_written_over() {
+    fn reports_invalid_file() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("contexts.yaml");
         std::fs::write(&path, "contexts: { a: { uri: x } }").unwrap();

@@ -1,16 +1,16 @@
-//! Compose files, and the app file that one becomes.
+//! Converts a Compose file to an app file.
 //!
-//! | read | to learn |
+//! | Module | Purpose |
 //! |---|---|
-//! | `yaml`, `scalar` | how the text becomes a tree |
-//! | `interpolate`, `dotenv`, `variables` | how `${NAME:-x}` is expanded, and how env files are read |
-//! | `environment`, `secrets` | which values become secrets |
-//! | `extend` | what a service has of the one that it extends |
-//! | `service` | what becomes of each key; the rest of them are in `process`, `network`, `mounts` and `deploy` |
-//! | `log` | how it is told |
-//! | `write` | the file, with a word where a person has something to decide |
+//! | `yaml`, `scalar` | parse the text into a tree |
+//! | `interpolate`, `dotenv`, `variables` | expand `${NAME:-x}` and read env files |
+//! | `environment`, `secrets` | decide which values become secrets |
+//! | `extend` | resolves `extends` |
+//! | `service` | converts each key, with `process`, `network`, `mounts` and `deploy` |
+//! | `log` | records the outcome for each key |
+//! | `write` | writes the app file, with comments where the user must decide |
 //!
-//! All of it is a function of the text: what stands in files beside it is asked for.
+//! This module does no I/O. It reads other files through a callback.
 
 mod budget;
 mod deploy;
@@ -47,38 +47,37 @@ use std::path::{Path, PathBuf};
 use variables::{Definitions, Lookup, Variable};
 use write::Written;
 
-/// What is around a compose file.
+/// The options and environment of an import.
 pub(crate) struct Around<'a> {
-    /// What the file is called.
+    /// The name of the Compose file.
     pub(crate) file: &'a str,
-    /// Its directory, in full.
+    /// Its directory, as an absolute path.
     pub(crate) dir: &'a Path,
-    /// What the project is called, if not as the file or the directory says.
+    /// Overrides the project name.
     pub(crate) name: Option<&'a str>,
-    /// Services of these profiles are wanted as well.
+    /// The profiles to enable.
     pub(crate) profiles: &'a [String],
     /// Files to read instead of `.env`, each with its name for messages.
     pub(crate) env_files: &'a [(String, PathBuf)],
-    /// Variables that become secrets whatever they look like.
+    /// Variables that always become secrets.
     pub(crate) secret_names: &'a [String],
     /// The command that sets the project's secrets, for the comment at the top of the app file.
     pub(crate) import_command: &'a str,
-    /// What the environment says; it counts more than `.env`.
+    /// Looks up an environment variable. These override `.env`.
     pub(crate) var: &'a dyn Fn(&str) -> Option<String>,
     /// Reads a file by its absolute path.
     pub(crate) read: &'a dyn Fn(&Path) -> io::Result<Vec<u8>>,
 }
 
-/// What a compose file has become.
+/// The result of an import.
 #[derive(Debug)]
 pub(crate) struct Import {
     /// The app file.
     pub(crate) text: String,
     /// The group that holds the apps and their secrets.
     pub(crate) project: String,
-    /// How many apps are in it.
     pub(crate) n_apps: usize,
-    /// What became of each key, in the order of the compose file.
+    /// The outcome for each key, in file order.
     pub(crate) remarks: Vec<Remark>,
     /// Warnings about files other than the Compose file.
     pub(crate) warnings: Vec<String>,
@@ -88,16 +87,17 @@ pub(crate) struct Import {
     pub(crate) missing_env_files: BTreeSet<String>,
     /// The secrets that must be set before the first deployment.
     pub(crate) secrets: Vec<Secret>,
-    /// What a cluster would refuse in the app file, by its lines.
+    /// Validation errors in the generated app file.
     pub(crate) faults: Vec<Fault>,
 }
 
 const PROJECT_NAME: &str = "COMPOSE_PROJECT_NAME";
 
-/// Makes an app file of a compose file.
+/// Converts a Compose file to an app file.
 ///
 /// # Errors
-/// What nobody can read.
+///
+/// Fails if the file cannot be parsed.
 pub(crate) fn import(text: &str, around: &Around<'_>) -> Result<Import, Vec<Fault>> {
     let (mut root, annotations) = yaml::parse(text).map_err(|fault| vec![fault])?;
     let (mut log, budget) = (Log::default(), Budget::default());
@@ -121,8 +121,8 @@ pub(crate) fn import(text: &str, around: &Around<'_>) -> Result<Import, Vec<Faul
     fill(&mut root, &get, &budget, &mut used, &mut log).map_err(|fault| vec![fault])?;
     let services = root.get("services").and_then(Node::fields).unwrap_or_default();
     if services.is_empty() {
-        let hint = "a compose file has `services: { web: { image: nginx } }`";
-        return Err(vec![Fault::new(root.at, "there are no services").hint(hint)]);
+        let hint = "a Compose file looks like `services: { web: { image: nginx } }`";
+        return Err(vec![Fault::new(root.at, "the file defines no services").hint(hint)]);
     }
     top(&root, &mut log);
 
@@ -197,7 +197,7 @@ fn read_dotenv(
     Ok(files.variables)
 }
 
-/// The first of `--name`, `COMPOSE_PROJECT_NAME`, the file's `name` and the directory's name.
+/// Returns the first of `--name`, `COMPOSE_PROJECT_NAME`, the file's `name` and the directory's name.
 fn project_name(root: &Node, around: &Around<'_>, get: Lookup<'_>, budget: &Budget) -> String {
     // An error in `name` is reported when the whole file is interpolated.
     let in_file = root.get("name").and_then(Node::as_written).and_then(|it| interpolate(it, get, budget).ok());
@@ -210,7 +210,7 @@ fn project_name(root: &Node, around: &Around<'_>, get: Lookup<'_>, budget: &Budg
     names.into_iter().flatten().find(|it| !it.is_empty()).unwrap_or_default()
 }
 
-/// Puts variables into all texts, and notes whose values are where.
+/// Interpolates variables in all strings, and records where each is used.
 fn fill(
     node: &mut Node,
     get: Lookup<'_>,
@@ -223,7 +223,7 @@ fn fill(
         Data::Text(text) if text.contains('$') => {
             let result = interpolate(text, get, budget).map_err(|message| Fault::new(at, message))?;
             for name in &result.unset {
-                log.differs(at, format!("`{name}` is set nowhere, so nothing stands in its place"));
+                log.differs(at, format!("`{name}` is not set, so it expands to an empty string"));
             }
             *text = result.text;
             used.insert(at, result.used);
@@ -235,20 +235,20 @@ fn fill(
     }
 }
 
-/// What stands beside the services.
+/// Handles the top-level keys.
 fn top(root: &Node, log: &mut Log) {
     for key in root.fields().unwrap_or_default() {
         let inside = || key.node.fields().unwrap_or_default().iter();
         match key.name.as_str() {
             name if name.starts_with("x-") => {}
-            "include" => log.left(key.at, "`docker compose config` writes all files in one, to be taken over"),
-            "models" => log.left(key.at, "run the model as an app of its own, and give its address in `env`"),
+            "include" => log.left(key.at, "merge the files with `docker compose config` and import the result"),
+            "models" => log.left(key.at, "run the model as a separate app and pass its address in `env`"),
             "name" | "services" | "version" | "secrets" | "configs" => log.taken(key),
             "networks" => {
                 log.taken(key);
                 for it in inside().filter(|it| it.node.fields().is_some_and(|it| !it.is_empty())) {
-                    let what = "Ekiden makes one network for all, a bridge: one that Docker has already is taken as it is, by \
-                                its name in `network`";
+                    let what = "Ekiden creates one bridge network for all apps; to use an existing Docker network as it \
+                         is, put its name in `network`";
                     log.differs(it.at, what);
                 }
             }
@@ -258,13 +258,13 @@ fn top(root: &Node, log: &mut Log) {
                     match it.name.as_str() {
                         "driver" => log.taken(it),
                         "driver_opts" => {
-                            log.left(it.at, "make the volume before, by `docker volume create`, on each node");
+                            log.left(it.at, "create the volume on each node first, with `docker volume create`");
                         }
-                        _ => log.differs(it.at, "the volume begins empty: copy what the one in Docker has"),
+                        _ => log.differs(it.at, "the volume starts empty; copy the data from the existing Docker volume"),
                     }
                 }
             }
-            _ => log.left(key.at, "Compose knows no such key"),
+            _ => log.left(key.at, "not a Compose key"),
         }
     }
 }
@@ -284,20 +284,20 @@ fn jobs(services: &[(&Field, Node)]) -> BTreeSet<String> {
     jobs
 }
 
-/// Whether a service becomes an app; if not, it is said why.
+/// Returns whether a service becomes an app, and logs the reason if not.
 fn is_wanted((service, node): &(&Field, Node), chosen: &BTreeSet<&str>, log: &mut Log, left: &mut Vec<String>) -> bool {
     let profiles: BTreeSet<String> = node.get("profiles").map(forms::texts).unwrap_or_default().into_iter().collect();
     let chosen = |it: &str| chosen.contains(it);
     let why = if node.fields().is_none() {
-        "a service is a map of its keys".to_owned()
+        "a service must be a map".to_owned()
     } else if !profiles.is_empty() && !chosen("*") && !profiles.iter().any(|it| chosen(it)) {
         let names: Vec<&str> = profiles.iter().map(String::as_str).collect();
         let first = crate::text::shell_word(names[0]);
-        format!("it is in the profile {}: `--profile {first}` takes it over", names.join(" or "))
+        format!("it belongs to the profile {}; use `--profile {first}` to import it", names.join(" or "))
     } else {
         return true;
     };
-    left.push(format!("`{}` is left out: {why}.", service.name));
+    left.push(format!("`{}` was skipped: {why}.", service.name));
     log.left(service.at, why);
     false
 }

@@ -1,6 +1,6 @@
-//! Files that users write: apps, with short forms or without; and what groups, pods and changes say in Marathon's words.
+//! Reads the user's files: app files, and Marathon definitions of groups, pods and updates.
 //!
-//! Whatever is wrong with one is shown where it stands, also what only the server finds.
+//! Errors point to their position in the file, including errors that only the server detects.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -15,36 +15,36 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
-/// What a directory's own app file is called.
+/// The default app file names.
 pub(crate) const NAMES: [&str; 3] = ["ekiden.yaml", "ekiden.yml", "ekiden.json"];
 
-/// How an app file is to be read.
+/// Options for reading an app file.
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct Reading {
-    /// The environment whose differences count, of those in the file
+    /// Apply the overrides of this environment from the file
     #[arg(long, value_name = "NAME")]
     pub(crate) env: Option<String>,
-    /// Another image than the file has, as `web=registry/web:2`; without a name where there is one app. May be given more
-    /// than once
+    /// Override an app's image, such as `web=registry/web:2`; the app name is optional if there is only one app;
+    /// repeatable
     #[arg(long = "image", value_name = "[APP=]IMAGE")]
     pub(crate) images: Vec<String>,
     #[command(flatten)]
     pub(crate) care: Care,
 }
 
-/// What becomes of fields that have no effect.
+/// How to treat fields that have no effect.
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct Care {
-    /// Only warn of fields that have no effect, such as mistyped ones
+    /// Warn instead of failing on fields that have no effect, such as misspelled ones
     #[arg(long)]
     pub(crate) lenient: bool,
-    /// Accepted for compatibility: it is so unless --lenient is given
+    /// Accepted for compatibility; strict is the default
     #[arg(long, hide = true, conflicts_with = "lenient")]
     strict: bool,
 }
 
 impl Care {
-    /// Has the server refuse what has no effect, unless that is put up with.
+    /// Asks the server to reject fields that have no effect, unless `--lenient` is set.
     pub(crate) fn ask(&self, request: Request) -> Request {
         request.with_flag("strict", !self.lenient)
     }
@@ -52,7 +52,7 @@ impl Care {
 
 impl Reading {
     fn wish(&self) -> Wish {
-        // An image has a `=` in no place.
+        // An image reference never contains `=`.
         let image = |it: &String| match it.split_once('=') {
             Some((app, image)) => (Some(app.to_owned()), image.to_owned()),
             None => (None, it.clone()),
@@ -61,10 +61,10 @@ impl Reading {
     }
 }
 
-/// The text of a file, and what it says.
+/// A file's text and parsed content.
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
-    /// The file, as people know it.
+    /// The file name for messages.
     pub(crate) file: String,
     text: String,
     content: Content,
@@ -73,27 +73,25 @@ pub(crate) struct Source {
 #[derive(Clone, Debug)]
 enum Content {
     Apps(Vec<App>),
-    /// One object, in Marathon's words.
+    /// A single Marathon object.
     Object(Node),
 }
 
 impl Source {
-    /// Its apps, with their ids.
     pub(crate) fn apps(&self) -> &[App] {
         if let Content::Apps(apps) = &self.content { apps } else { &[] }
     }
 
-    /// Its one object, in JSON.
+    /// Returns the content as a JSON request body.
     pub(crate) fn body(&self) -> String {
         self.json().to_string()
     }
 
-    /// As it is written.
     pub(crate) fn text(&self) -> &str {
         &self.text
     }
 
-    /// What it says in JSON: the one object, the one app, or a list of apps.
+    /// Returns the content as JSON: an object, an app or a list of apps.
     pub(crate) fn json(&self) -> Value {
         match &self.content {
             Content::Object(it) => it.to_json(),
@@ -104,7 +102,7 @@ impl Source {
         }
     }
 
-    /// What a server says of a place, said of the place in the file. `path` is without the number of the app.
+    /// Maps a server error to its position in the file. `path` excludes the app's index.
     fn fault(&self, app: usize, path: &str, error: &str) -> Fault {
         match &self.content {
             Content::Apps(apps) => apps[app.min(apps.len() - 1)].fault(path, error),
@@ -113,7 +111,7 @@ impl Source {
     }
 }
 
-/// The apps of a file, each with an id; `-` is stdin.
+/// Reads the apps in a file. `-` is stdin.
 pub(crate) fn apps(session: &mut Session<'_>, file: &str, reading: &Reading) -> Result<Source> {
     let (file, text) = read(session, file)?;
     let (apps, faults) = appfile::read(&text, &reading.wish());
@@ -125,36 +123,36 @@ pub(crate) fn apps(session: &mut Session<'_>, file: &str, reading: &Reading) -> 
     Ok(source)
 }
 
-/// The one object of a file, with an id or without.
+/// Reads a file that contains a single object, with or without an ID.
 pub(crate) fn object(session: &mut Session<'_>, file: &str) -> Result<Source> {
     let (file, text) = read(session, file)?;
     let root = appfile::parse(&text).map_err(|fault| appfile::refuse(&file, &text, &[fault]))?;
     if root.fields().is_none() {
-        let fault = Fault::new(root.at, format!("a map of fields is expected; this is {}", root.kind()));
+        let fault = Fault::new(root.at, format!("expected a map of fields, got {}", root.kind()));
         return Err(appfile::refuse(&file, &text, &[fault]));
     }
     Ok(Source { file, text, content: Content::Object(root) })
 }
 
-/// The one object with what to change, of a file or of stdin; but nobody is waited for to type it.
+/// Reads an update from a file or stdin. Fails instead of waiting for input from a terminal.
 pub(crate) fn changes(session: &mut Session<'_>, file: Option<&str>) -> Result<Source> {
     if file.is_none() && session.has_person() {
-        let err = Error::new(Kind::Usage, "nothing to change was given");
-        return Err(err.hint("write key=value, name a --file, or pipe JSON to stdin"));
+        let err = Error::new(Kind::Usage, "no changes given");
+        return Err(err.hint("pass key=value or --file, or pipe JSON to stdin"));
     }
     object(session, file.unwrap_or("-"))
 }
 
-/// The app file of the directory, where none is named.
+/// Finds the default app file in the working directory.
 pub(crate) fn own(session: &Session<'_>) -> Result<String> {
     let found = NAMES.into_iter().find(|it| session.path(it).exists());
     found.map(str::to_owned).ok_or_else(|| {
-        let err = Error::new(Kind::Usage, format!("no file is named, and there is no {} here", NAMES[0]));
-        err.hint("`ekiden init` writes one")
+        let err = Error::new(Kind::Usage, format!("no file given, and no {} in this directory", NAMES[0]));
+        err.hint("create one with `ekiden init`")
     })
 }
 
-/// Goes on without what has no effect, where that is wanted; refuses everything else that is wrong.
+/// Fails if there are errors. If `lenient`, fields that have no effect are only warnings.
 pub(crate) fn settle(session: &mut Session<'_>, source: &Source, faults: Vec<Fault>, lenient: bool) -> Result<()> {
     let (void, wrong): (Vec<_>, Vec<_>) = faults.into_iter().partition(|it| it.is_void && lenient);
     for it in void {
@@ -165,10 +163,10 @@ pub(crate) fn settle(session: &mut Session<'_>, source: &Source, faults: Vec<Fau
     }
     let err = appfile::refuse(&source.file, &source.text, &wrong);
     let is_void = wrong.iter().all(|it| it.is_void);
-    Err(if is_void { err.hint("`--lenient` goes on without what has no effect") } else { err })
+    Err(if is_void { err.hint("use `--lenient` to ignore fields that have no effect") } else { err })
 }
 
-/// Says of a refusal of content where in these files it stands, of which the request had the apps one after another.
+/// Maps a server's validation errors to positions in `sources`, whose apps were sent in order.
 pub(crate) fn blame(err: Error, sources: &[Source]) -> Error {
     let [first, ..] = sources else { return err };
     if err.kind != Kind::Invalid || err.violations.is_empty() {
@@ -176,7 +174,7 @@ pub(crate) fn blame(err: Error, sources: &[Source]) -> Error {
     }
     let mut faults: Vec<Vec<Fault>> = vec![Vec::new(); sources.len()];
     for (path, error) in &err.violations {
-        // `(1)/cpus` is about the second app of all.
+        // `(1)/cpus` refers to the second app overall.
         let (mut app, path) = match path.strip_prefix('(').and_then(|it| it.split_once(')')) {
             Some((n, rest)) => (n.parse().unwrap_or(0), rest),
             None => (0, &**path),
@@ -194,7 +192,7 @@ pub(crate) fn blame(err: Error, sources: &[Source]) -> Error {
         [] => appfile::refuse(&first.file, &first.text, &[]),
         _ => {
             let names: Vec<_> = all.iter().map(|it| it.0.file.as_str()).collect();
-            let err = Error::new(Kind::Invalid, format!("something is wrong in {}", names.join(", ")));
+            let err = Error::new(Kind::Invalid, format!("errors in {}", names.join(", ")));
             all.iter().fold(err, |err, (source, faults)| {
                 let told = appfile::refuse(&source.file, &source.text, faults);
                 let head = format!("{}: {}", told.at.as_deref().unwrap_or(&source.file), told.what);
@@ -204,7 +202,7 @@ pub(crate) fn blame(err: Error, sources: &[Source]) -> Error {
     }
 }
 
-/// Writes a file for whoever made it alone: environments hold secrets.
+/// Writes a file that only its owner can read, because environment variables may hold secrets.
 pub(crate) fn write(path: &Path, text: &str) -> Result<()> {
     let mut options = OpenOptions::new();
     options.write(true).create(true).truncate(true).mode(0o600);
@@ -229,18 +227,18 @@ fn decode(name: &str, bytes: io::Result<Vec<u8>>) -> Result<String> {
     Err(err.hint("save the file with the UTF-8 encoding"))
 }
 
-/// The error for a file that is missing, unreadable or too large.
+/// Returns the error for a file that is missing, unreadable or too large.
 pub(crate) fn unreadable(name: &str, err: &io::Error) -> Error {
     let kind = if err.kind() == io::ErrorKind::FileTooLarge { Kind::Invalid } else { Kind::NotFound };
     Error::new(kind, format!("cannot read {name}: {err}"))
 }
 
-/// The file as people know it, and its text.
+/// Returns the file's display name and text.
 fn read(session: &mut Session<'_>, file: &str) -> Result<(String, String)> {
     let shown = if file == "-" { "stdin" } else { file }.to_owned();
     let text = read_text(session, file)?;
     if text.trim().is_empty() {
-        let hint = "an app is expected, in YAML or JSON: `ekiden init` writes one";
+        let hint = "expected an app in YAML or JSON; create one with `ekiden init`";
         return Err(Error::new(Kind::Invalid, format!("{shown} is empty")).hint(hint));
     }
     Ok((shown, text))

@@ -1,13 +1,13 @@
-//! The JSON Schema of app files, for editors that complete and check what is typed.
+//! The JSON Schema of app files, for completion and validation in editors.
 
 use super::names::{self, Name};
 use serde_json::{Map, Value, json};
 use wire::definition;
 
-/// Draft 7 is what editors' YAML plugins know best.
+/// Draft 7 has the best support in editors' YAML plugins.
 const DRAFT: &str = "http://json-schema.org/draft-07/schema#";
 
-/// The schema of an app file.
+/// Returns the schema of an app file.
 pub(crate) fn schema() -> Value {
     let app = app();
     let apps = json!({ "type": "object", "additionalProperties": { "$ref": "#/definitions/app" } });
@@ -27,7 +27,7 @@ pub(crate) fn schema() -> Value {
     file
 }
 
-/// An app: Marathon's fields and the short forms.
+/// Returns the schema of an app: Marathon's fields and the short forms.
 fn app() -> Value {
     let mut app = object(names::APP, &short);
     let marathon = definition::schema();
@@ -101,7 +101,7 @@ fn short(name: &str) -> Value {
     }
 }
 
-/// A map of these names, and of the writer's own that begin with `x-`.
+/// Returns the schema of a map with these keys and any `x-` extensions.
 fn object(table: &[Name], of: &dyn Fn(&str) -> Value) -> Value {
     let described = |(name, what): &Name| {
         let mut schema = of(name);
@@ -134,7 +134,7 @@ mod tests {
     use std::collections::BTreeSet;
     use wire::definition::{BESIDE, FIELDS};
 
-    /// The names in the maps of a schema, at any depth.
+    /// Returns all property names in a schema, at any depth.
     fn names_in(schema: &Value) -> BTreeSet<&str> {
         let own = schema["properties"].as_object().into_iter().flat_map(Map::keys).map(String::as_str);
         let fields = schema.as_object().into_iter().flat_map(Map::values);
@@ -143,18 +143,18 @@ mod tests {
     }
 
     #[test]
-    fn editors_know_what_files_know() {
+    fn schema_covers_all_app_fields() {
         let schema = schema();
         let app = schema["definitions"]["app"]["properties"].as_object().unwrap();
         assert!(names::APP.iter().all(|it| app[it.0]["description"] == it.1));
-        // The older dialect is read, and what is not there is refused with a word: neither is proposed.
+        // Legacy and unsupported fields are not suggested.
         let unproposed = ["check", "executorResources", "ipAddress", "resourceLimits", "storeUrls", "uris"];
         let missing = FIELDS.iter().filter(|it| !app.contains_key(**it) && !BESIDE.contains(it));
         assert_eq!(missing.copied().collect::<Vec<_>>(), unproposed);
     }
 
     #[test]
-    fn each_short_form_has_names_of_its_own() {
+    fn short_form_schemas_have_only_their_own_keys() {
         let schema = schema();
         for (form, _) in names::APP {
             let table = names::all().into_iter().find(|it| it.0.contains(&format!("`{form}`")));

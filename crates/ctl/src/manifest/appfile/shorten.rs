@@ -1,7 +1,7 @@
-//! Definitions said in short forms: as little as a server reads the same app from.
+//! Converts a Marathon definition to the shortest equivalent app file entry.
 //!
-//! Each rule proposes a shorter text. It is taken only where the whole text, read as every file is, still means what the
-//! definition meant: so nothing can be lost, whatever a rule overlooks.
+//! Each rule proposes a shorter form, which is accepted only if it parses back to the same definition. A faulty rule
+//! therefore cannot lose information.
 
 use super::expand::{JOB, JOB_TERMS, expand};
 use super::ports::unpublished;
@@ -15,7 +15,7 @@ use wire::v2;
 
 type Fields = Map<String, Value>;
 
-/// The order in which people read an app; other fields follow.
+/// The output order of fields. Other fields follow.
 const ORDER: [&str; 21] = [
     "id",
     "image",
@@ -40,13 +40,14 @@ const ORDER: [&str; 21] = [
     "healthChecks",
 ];
 
-/// Fields whose entries are all the user's own: none of them is there by default.
+/// Fields whose entries have no defaults to prune.
 const OWN: [&str; 3] = ["args", "env", "labels"];
 
-/// Says a definition in short forms; its id stays.
+/// Converts a definition to short forms, keeping its ID.
 ///
 /// # Errors
-/// What no server would take cannot be said otherwise.
+///
+/// Fails if the definition is invalid.
 pub(crate) fn shorten(definition: &Fields) -> Result<Fields, Problems> {
     let (meant, _) = definition::check(definition)?;
     let Ok(Value::Object(mut app)) = serde_json::to_value(&meant) else { return Ok(definition.clone()) };
@@ -72,13 +73,13 @@ fn read(app: &Fields) -> Option<v2::App> {
     if faults.is_empty() { definition::check(&app).ok().map(|it| it.0) } else { None }
 }
 
-/// The fields of an app as people read them, whatever their order was.
+/// Sorts an app's fields into output order.
 pub(crate) fn in_order(mut app: Fields) -> Fields {
     let first: Vec<_> = ORDER.iter().filter_map(|it| Some(((*it).to_owned(), app.shift_remove(*it)?))).collect();
     first.into_iter().chain(app).collect()
 }
 
-/// Takes everything out, at any depth, that would be so anyway.
+/// Removes fields that have their default value, at any depth.
 fn prune(app: &mut Fields, means_the_same: &impl Fn(&Fields) -> bool) {
     for path in paths(&Value::Object(app.clone()), "") {
         let mut shorter = Value::Object(app.clone());
@@ -96,7 +97,7 @@ fn prune(app: &mut Fields, means_the_same: &impl Fn(&Fields) -> bool) {
     }
 }
 
-/// Where each field is, the outer ones first.
+/// Returns the JSON pointers of all fields, parents first.
 fn paths(value: &Value, at: &str) -> Vec<String> {
     match value {
         Value::Object(fields) => {
@@ -112,13 +113,13 @@ fn paths(value: &Value, at: &str) -> Vec<String> {
     }
 }
 
-/// Whether deploying this text would print a warning.
+/// Returns whether deploying this app would print a warning.
 fn has_warnings(app: &Fields) -> bool {
     let has_short_ports = app.get("ports").is_some_and(Value::is_object);
     has_short_ports && !unpublished(&Node::of(Place::default(), &Value::Object(app.clone()))).is_empty()
 }
 
-/// The image, the network and the ports, which hang together.
+/// Shortens the image, network and ports, which depend on each other.
 fn image(app: &Fields) -> Option<Fields> {
     let mut app = app.clone();
     let container = app.get_mut("container")?.as_object_mut()?;
@@ -146,7 +147,7 @@ fn image(app: &Fields) -> Option<Fields> {
     }
     app.insert("image".to_owned(), image);
     if mode == "host" {
-        // Whether the numbers are the node's own follows from them.
+        // The port numbers imply `requirePorts`.
         app.shift_remove("requirePorts");
     }
     if let Some(Value::Array(listed)) = listed.filter(|it| it != &json!([])) {
@@ -202,7 +203,7 @@ fn sizes(app: &Fields) -> Option<Fields> {
     Some(app)
 }
 
-/// `512` MiB are `512MiB`, `1536` are `1.5GiB`.
+/// Formats MiB: `512` as `512MiB`, `1536` as `1.5GiB`.
 pub(crate) fn size(mib: &Value) -> Option<Value> {
     let number = mib.as_f64()?;
     let (number, unit) =
@@ -236,7 +237,7 @@ fn volumes(app: &Fields) -> Option<Fields> {
         if it["mode"] == "RO" {
             volume.insert("readOnly".to_owned(), json!(true));
         }
-        // Two of one name are told apart by their number.
+        // Add a number to duplicate names.
         let name = if volumes.contains_key(&name) { format!("{name}-{}", volumes.len() + 1) } else { name };
         volumes.insert(name, Value::Object(volume));
     }
@@ -289,7 +290,7 @@ fn check(mut check: Fields, ports: &[String]) -> Option<Value> {
     check.is_empty().then_some(Value::Object(short))
 }
 
-/// `90` seconds are `90s`, `600` are `10m`.
+/// Formats seconds: `90` as `90s`, `600` as `10m`.
 pub(crate) fn time(seconds: u64) -> String {
     match seconds {
         it if it >= 3600 && it % 3600 == 0 => format!("{}h", it / 3600),
@@ -321,7 +322,7 @@ fn place(app: &Fields) -> Option<Fields> {
             _ => return None,
         }
     }
-    // One value needs no list.
+    // Unwrap single-element lists.
     let alone = |it: &mut Value| {
         if let Value::Array(items) = it
             && items.len() == 1
@@ -404,19 +405,19 @@ fn job(app: &Fields) -> Option<Fields> {
     is_job.then_some(app)
 }
 
-/// An app file as people would write it: what is small inside an app stands on one line.
+/// Formats an app file as YAML, with small values inside an app in flow style.
 pub(crate) fn to_yaml(file: &Value) -> String {
-    // What is JSON is YAML: there is nothing that cannot be written.
+    // JSON is valid YAML, so it works as a fallback.
     serde_saphyr::to_string(&Shown(file, 0)).unwrap_or_else(|_| format!("{file}\n"))
 }
 
-/// Longer ones have a line for each entry.
+/// Longer collections use block style.
 const LINE_MAX: usize = 76;
 
-/// The file, the apps and an app have a line for each entry.
+/// Block style is always used down to this depth: the file, `apps` and each app.
 const LINES_TO: u32 = 2;
 
-/// A value and how deep it is in the file.
+/// A value and its nesting depth.
 struct Shown<'a>(&'a Value, u32);
 
 impl Serialize for Shown<'_> {

@@ -1,4 +1,4 @@
-//! What a file says, as a tree in which everything knows its place: JSON and YAML alike.
+//! Parses JSON or YAML into a tree with source positions.
 
 mod limits;
 
@@ -11,25 +11,25 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeInclusive;
 
-/// Where something stands: a line and a column, counted from 1 in characters; 0 where that is not known.
+/// A source position. Lines and columns count characters from 1, and 0 means unknown.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Place {
     pub(crate) line: usize,
     pub(crate) column: usize,
-    /// Characters of it on that line, where they are known.
+    /// The length in characters on that line, if known.
     pub(crate) length: usize,
 }
 
-/// A value and where it stands.
+/// A value and its position.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Node {
     pub(crate) at: Place,
     pub(crate) data: Data,
-    /// How a number or a truth value is written: `1.10` is a version where a text is wanted.
+    /// The source text of a number or boolean, so that `1.10` survives where a string is expected.
     written: String,
 }
 
-/// What a value is.
+/// The value of a node.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Data {
     Null,
@@ -40,11 +40,11 @@ pub(crate) enum Data {
     Map(Vec<Field>),
 }
 
-/// A named value.
+/// A map entry.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Field {
     pub(crate) name: String,
-    /// Where the name stands.
+    /// The position of the key.
     pub(crate) at: Place,
     pub(crate) node: Node,
 }
@@ -67,13 +67,13 @@ impl Node {
         Self::new(at, Data::List(items))
     }
 
-    /// An object of these fields, which all stand where it does.
+    /// Creates a map whose fields share its position.
     pub(crate) fn map<const N: usize>(at: Place, fields: [(&str, Self); N]) -> Self {
         let field = |(name, node): (&str, Self)| Field { name: name.to_owned(), at, node };
         Self::new(at, Data::Map(fields.into_iter().map(field).collect()))
     }
 
-    /// Everything of a value stands where it does.
+    /// Converts a JSON value, giving every node the position `at`.
     pub(crate) fn of(at: Place, value: &Value) -> Self {
         let data = match value {
             Value::Null => Data::Null,
@@ -91,7 +91,7 @@ impl Node {
         Self { at, data, written }
     }
 
-    /// The value alone.
+    /// Converts to JSON, dropping positions.
     pub(crate) fn to_json(&self) -> Value {
         match &self.data {
             Data::Null => Value::Null,
@@ -109,7 +109,7 @@ impl Node {
         matches!(self.data, Data::Null)
     }
 
-    /// Its fields, if it is an object.
+    /// Returns the fields, if this is a map.
     pub(crate) fn fields(&self) -> Option<&[Field]> {
         let Data::Map(fields) = &self.data else { return None };
         #[cfg(test)]
@@ -117,7 +117,7 @@ impl Node {
         Some(fields)
     }
 
-    /// A field's value, unless it is absent or null.
+    /// Returns a field's value unless it is absent or null.
     pub(crate) fn get(&self, name: &str) -> Option<&Self> {
         let field = self.fields()?.iter().find(|it| it.name == name);
         field.map(|it| &it.node).filter(|it| !it.is_null())
@@ -127,7 +127,7 @@ impl Node {
         if let Data::Text(text) = &self.data { Some(text) } else { None }
     }
 
-    /// A text, also where it looks like something else: `no`, `1.10`, `8080`.
+    /// Returns a scalar's source text, such as `no`, `1.10` or `8080`.
     pub(crate) fn as_written(&self) -> Option<&str> {
         match &self.data {
             Data::Text(text) => Some(text),
@@ -136,20 +136,20 @@ impl Node {
         }
     }
 
-    /// What it is, for people.
+    /// Names the type for error messages.
     pub(crate) const fn kind(&self) -> &'static str {
         match self.data {
             Data::Null => "nothing",
-            Data::Bool(_) => "true or false",
+            Data::Bool(_) => "a boolean",
             Data::Number(_) => "a number",
-            Data::Text(_) => "a text",
+            Data::Text(_) => "a string",
             Data::List(_) => "a list",
             Data::Map(_) => "a map",
         }
     }
 
-    /// Where a path leads that Marathon's errors name, such as `/container/portMappings(0)/hostPort`; where it leads
-    /// nowhere, what it leads to last.
+    /// Returns the position of a Marathon error path such as `/container/portMappings(0)/hostPort`, or of its closest
+    /// existing ancestor.
     pub(crate) fn place_of(&self, path: &str) -> Place {
         let parts = path.split(['/', '(', ')']).filter(|it| !it.is_empty());
         let (mut node, mut place) = (self, self.at);
@@ -191,8 +191,7 @@ impl Node {
         }
     }
 
-    /// The same with another one laid over it: objects are merged at every depth, and null takes away what is there
-    /// (RFC 7396).
+    /// Applies `over` as a merge patch (RFC 7396): maps merge recursively, and null removes a key.
     pub(crate) fn merged(self, over: Self) -> Self {
         let (Data::Map(fields), Data::Map(more)) = (self.data, &over.data) else { return over };
         let mut remaining: BTreeMap<&str, &Field> = more.iter().map(|it| (it.name.as_str(), it)).collect();
@@ -229,10 +228,10 @@ impl Fault {
     }
 }
 
-/// A name of a field may be so long, its quotes included.
+/// The maximum length of a key, including quotes.
 const NAME_MAX: usize = 64 * 1024;
 
-/// Reads a file. What begins with a brace or a bracket is JSON, everything else YAML.
+/// Parses a file as JSON if it starts with a brace or bracket, and as YAML otherwise.
 pub(crate) fn parse(text: &str) -> Result<Node, Fault> {
     Fault::exceeded_limit(text).map_or(Ok(()), Err)?;
     let root = parse_syntax(text).map_err(|fault| Fault::false_space(text, 1..=fault.at.line).unwrap_or(fault))?;
@@ -268,7 +267,7 @@ fn not_json(err: &serde_json::Error) -> Fault {
     let (line, column) = (err.line(), err.column());
     let why = err.to_string();
     let why = why.strip_suffix(&format!(" at line {line} column {column}")).unwrap_or(&why);
-    Fault::new(Place { line, column, length: 1 }, format!("this is no JSON: {why}"))
+    Fault::new(Place { line, column, length: 1 }, format!("invalid JSON: {why}"))
 }
 
 fn not_yaml(err: &serde_saphyr::Error) -> Fault {
@@ -278,10 +277,10 @@ fn not_yaml(err: &serde_saphyr::Error) -> Fault {
     let what = match err {
         serde_saphyr::Error::DuplicateMappingKey { .. } => {
             let name = why.strip_prefix("duplicate mapping key: ").and_then(|it| it.split(',').next());
-            format!("`{}` is there twice", name.unwrap_or("a field"))
+            format!("`{}` is defined twice", name.unwrap_or("a field"))
         }
-        serde_saphyr::Error::MultipleDocuments { .. } => "a file has one document: write one file for each".to_owned(),
-        _ => format!("this is no YAML: {why}"),
+        serde_saphyr::Error::MultipleDocuments { .. } => "multiple YAML documents are not supported; use one file for each".to_owned(),
+        _ => format!("invalid YAML: {why}"),
     };
     Fault::new(Place { length: place.length.max(1), ..place }, what)
 }
@@ -290,7 +289,7 @@ fn place(it: &Location) -> Place {
     Place { line: it.line() as usize, column: it.column() as usize, length: it.span().len() as usize }
 }
 
-/// A value as it is read, its places still those of the parser.
+/// A value with the parser's own spans.
 enum Tree {
     Leaf(Data),
     List(Vec<Spanned<Tree>>),
@@ -401,7 +400,7 @@ mod tests {
     }
 
     #[test]
-    fn nesting_beyond_the_limit_is_a_plain_error() {
+    fn rejects_excessive_nesting() {
         let json = |depth| "[".repeat(depth) + &"]".repeat(depth);
         // An unoptimized build needs the stack size of a main thread for this.
         let thread = std::thread::Builder::new().stack_size(8 << 20);
@@ -415,7 +414,7 @@ mod tests {
     }
 
     #[test]
-    fn false_spaces_are_named_on_their_own_line() {
+    fn reports_lookalike_spaces_on_their_line() {
         for (text, line, column) in [
             ("project:~ demo\napps:\n  web: {}\n", 1, 9),
             ("apps:\n~~web:\n    image: x\n", 2, 1),
@@ -430,39 +429,39 @@ mod tests {
             assert_eq!((&*fault.what, fault.at.line, fault.at.column), expected, "{text}");
         }
         let text = "# a:~b\na: prix~:~5\nb: |\n  c:~d\ne:\n- \"f:~g\"\n".replace('~', "\u{a0}");
-        assert!(parse(&text).is_ok(), "values and comments may have them");
+        assert!(parse(&text).is_ok(), "values and comments may contain them");
     }
 
     #[test]
-    fn json_and_yaml_say_the_same() {
+    fn parses_json_and_yaml_alike() {
         let yaml = "id: /a\ncpus: 0.5\nenv:\n  NO: no\n  V: 1.10\nargs: [a, \"1\"]\ntty: true\nuser:\n";
         let expect = json!({
             "id": "/a", "cpus": 0.5, "env": { "NO": "no", "V": 1.1 }, "args": ["a", "1"], "tty": true, "user": null,
         });
         assert_eq!(parse(yaml).unwrap().to_json(), expect);
-        // With tabs, which YAML does not have before a name, and with the escapes that only JSON has.
+        // Uses tab indentation and escapes that only JSON allows.
         let text = "{\n\t\"id\":\"\\/a\",\"x\":[1,-2.5,1e3],\"e\":\"\\ud83d\\ude00\"}";
         assert_eq!(parse(text).unwrap().to_json(), serde_json::from_str::<Value>(text).unwrap());
     }
 
     #[test]
-    fn everything_knows_its_place_and_how_it_is_written() {
+    fn keeps_positions_and_source_text() {
         let tree = parse("apps:\n  web:\n    env: { V: 1.10, ON: true }\n").unwrap();
         let env = tree.get("apps").and_then(|it| it.get("web")).and_then(|it| it.get("env")).unwrap();
         assert_eq!(env.get("V").and_then(Node::as_written), Some("1.10"));
         assert_eq!(env.get("ON").and_then(Node::as_written), Some("true"));
         assert_eq!(tree.place_of("/apps/web/env/V"), Place { line: 3, column: 12, length: 1 });
-        assert_eq!(tree.place_of("/apps/web/none/of/it").line, 2, "as far as the path leads");
+        assert_eq!(tree.place_of("/apps/web/none/of/it").line, 2, "the closest existing ancestor");
     }
 
     #[test]
-    fn paths_of_marathons_errors_lead_to_places() {
+    fn resolves_marathon_error_paths() {
         let tree = parse("[{\"a\": [\n1,\n2]}]").unwrap();
         assert_eq!(tree.place_of("(0)/a(1)").line, 3);
     }
 
     #[test]
-    fn what_is_no_file_is_told_with_its_place() {
+    fn reports_syntax_errors_with_positions() {
         for (text, what, line, column) in [
             ("{\"a\": 0.5.}", "this is no JSON: expected `,` or `}`", 1, 10),
             ("a: 1\na: 2\n", "`a` is there twice", 2, 1),
@@ -476,7 +475,7 @@ mod tests {
     }
 
     #[test]
-    fn a_few_lines_do_not_become_millions() {
+    fn rejects_alias_bomb() {
         let mut bomb = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n".to_owned();
         for n in 1..9 {
             let aliases = vec![format!("*a{}", n - 1); 10].join(", ");
@@ -486,7 +485,7 @@ mod tests {
     }
 
     #[test]
-    fn one_tree_is_laid_over_another() {
+    fn merges_trees() {
         let merged = |a: &str, b: &str| parse(a).unwrap().merged(parse(b).unwrap()).to_json();
         assert_eq!(
             merged("a: {b: 1, c: 2}\nd: 3", "a: {b: 4, c: null, e: 5}"),

@@ -1,10 +1,10 @@
-//! Amounts, times and shares as people write them.
+//! Parses sizes, durations and percentages.
 
 use super::tree::{Data, Node};
 use serde_json::Number;
 use std::time::Duration;
 
-/// Units of memory and disk, and how many of them are a MiB or how many MiB they are.
+/// Size units and their value in MiB.
 const UNITS: [(&str, f64); 8] = [
     ("KiB", 1.0 / 1024.0),
     ("Ki", 1.0 / 1024.0),
@@ -16,12 +16,12 @@ const UNITS: [(&str, f64); 8] = [
     ("Ti", 1_048_576.0),
 ];
 
-/// `512MiB`, `1.5GiB`, or a number of MiB, as Marathon has it.
+/// Parses `512MiB`, `1.5GiB` or a plain number of MiB.
 pub(super) fn mebibytes(node: &Node) -> Result<Number, String> {
     let text = match &node.data {
         Data::Number(it) => return Ok(it.clone()),
         Data::Text(it) => it.trim(),
-        _ => return Err(format!("an amount is expected, such as 512MiB; it is {}", node.kind())),
+        _ => return Err(format!("expected a size such as 512MiB, got {}", node.kind())),
     };
     let digits = text.find(|it: char| !it.is_ascii_digit() && it != '.').unwrap_or(text.len());
     let (amount, unit) = text.split_at(digits);
@@ -29,20 +29,20 @@ pub(super) fn mebibytes(node: &Node) -> Result<Number, String> {
     let factor = UNITS.iter().find(|(name, _)| *name == unit).map(|it| it.1);
     let amount: Option<f64> = amount.parse().ok();
     match (amount, factor) {
-        (Some(amount), Some(factor)) => whole_or_not(amount * factor).ok_or_else(|| format!("`{text}` is too much")),
+        (Some(amount), Some(factor)) => whole_or_not(amount * factor).ok_or_else(|| format!("`{text}` is too large")),
         (Some(amount), None)
             if matches!(unit.to_lowercase().as_str(), "k" | "kb" | "m" | "mb" | "g" | "gb" | "t" | "tb") =>
         {
             let letter = unit[..1].to_uppercase();
-            Err(format!("`{text}` may mean a thousand or 1024: write {amount}{letter}iB"))
+            Err(format!("`{text}` is ambiguous (1000 or 1024); write {amount}{letter}iB"))
         }
-        _ => Err(format!("`{text}` is no amount: write 512MiB or 2GiB")),
+        _ => Err(format!("`{text}` is not a size; use a form such as 512MiB or 2GiB")),
     }
 }
 
-/// `10s`, `5m`, or a number of seconds, as Marathon has it.
+/// Parses `10s`, `5m` or a plain number of seconds.
 pub(super) fn seconds(node: &Node) -> Result<Number, String> {
-    let wrong = || format!("a time is expected, such as 10s or 5m; it is {}", node.kind());
+    let wrong = || format!("expected a duration such as 10s or 5m, got {}", node.kind());
     let text = match &node.data {
         Data::Number(it) => return Ok(it.clone()),
         Data::Text(it) => it.trim(),
@@ -51,40 +51,40 @@ pub(super) fn seconds(node: &Node) -> Result<Number, String> {
     whole_seconds(text)
 }
 
-/// The same of a text.
+/// Parses a duration in whole seconds.
 pub(super) fn whole_seconds(text: &str) -> Result<Number, String> {
     let time = wire::time::parse_duration(text)?;
     if time != Duration::from_secs(time.as_secs()) {
-        return Err(format!("`{text}` has a part of a second: whole ones are counted"));
+        return Err(format!("`{text}` must be a whole number of seconds"));
     }
     Ok(time.as_secs().into())
 }
 
-/// How a number is rounded that becomes a share.
+/// How to round when converting an instance count to a fraction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Of {
-    /// So many stay: the share is rounded down, the number that it gives is rounded up.
+    /// The minimum healthy capacity. The fraction is rounded down, because the scheduler rounds the count up.
     Kept,
-    /// So many come beside: the other way round.
+    /// The maximum over capacity, which rounds the other way.
     Added,
 }
 
-/// `50%`, or so many of these instances, as a part of 1.
+/// Converts `50%` or a number of instances to a fraction.
 pub(super) fn share(node: &Node, of: Of, instances: u64) -> Result<Number, String> {
     const WHOLE: u64 = 1_000_000;
-    let wrong = || "a share is expected, such as 50%, or a number of instances".to_owned();
+    let wrong = || "expected a percentage such as 50%, or a number of instances".to_owned();
     let part = |millionths: u64| whole_or_not(millionths as f64 / WHOLE as f64).ok_or_else(wrong);
     if let Some(percent) = node.as_text().and_then(|it| it.trim().strip_suffix('%')) {
         let percent: f64 = percent.trim().parse().map_err(|_| wrong())?;
         if !(0.0..=100.0).contains(&percent) {
-            return Err("a share is at most 100%".to_owned());
+            return Err("the percentage must be between 0% and 100%".to_owned());
         }
         return part((percent * 10_000.0).round() as u64);
     }
     let Data::Number(number) = &node.data else { return Err(wrong()) };
     let n = number.as_u64().ok_or_else(wrong)?;
     if n > instances {
-        return Err(format!("there are {instances} instances: at most so many, or a share such as 100%"));
+        return Err(format!("must not exceed the app's {instances} instances; use a smaller number or a percentage such as 100%"));
     }
     if instances == 0 {
         return part(if of == Of::Kept { 0 } else { WHOLE });
@@ -92,7 +92,7 @@ pub(super) fn share(node: &Node, of: Of, instances: u64) -> Result<Number, Strin
     part(if of == Of::Kept { n * WHOLE / instances } else { (n * WHOLE).div_ceil(instances) })
 }
 
-/// A JSON number without a fraction where it has none.
+/// Returns a JSON integer if the value is whole, and a float otherwise.
 fn whole_or_not(it: f64) -> Option<Number> {
     const EXACT_MAX: f64 = 9_007_199_254_740_992.0;
     if it.fract() == 0.0 && it.abs() < EXACT_MAX { Some((it as u64).into()) } else { Number::from_f64(it) }
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn amounts_are_mebibytes() {
+    fn parses_sizes_as_mebibytes() {
         for (yaml, expect) in
             [("512MiB", 512.0), ("1.5 GiB", 1536.0), ("64", 64.0), ("0.5", 0.5), ("512Ki", 0.5), ("1TiB", 1_048_576.0)]
         {
@@ -121,27 +121,27 @@ mod tests {
     }
 
     #[test]
-    fn times_are_whole_seconds() {
+    fn parses_durations_as_whole_seconds() {
         assert_eq!(read(seconds, "10s"), Ok(10.0));
         assert_eq!(read(seconds, "1m30s"), Ok(90.0));
         assert_eq!(read(seconds, "7"), Ok(7.0));
-        assert!(read(seconds, "500ms").unwrap_err().contains("part of a second"));
+        assert!(read(seconds, "500ms").unwrap_err().contains("whole number of seconds"));
         assert!(read(seconds, "soon").is_err());
     }
 
     #[test]
-    fn a_share_gives_the_number_that_was_asked_for() {
+    fn instance_counts_round_trip_through_fractions() {
         for instances in 1..60_u64 {
             for n in 0..=instances {
                 let part = |of| read(|it| share(it, of, instances), &n.to_string()).unwrap();
-                // As `UpgradeStrategy` counts: what stays is rounded up, what comes beside is rounded down.
+                // `UpgradeStrategy` rounds the minimum up and the surplus down.
                 let millionths = |it: f64| (it * 1e6).round() as u64;
-                assert_eq!((instances * millionths(part(Of::Kept))).div_ceil(1_000_000), n, "{n} of {instances} stay");
-                assert_eq!(instances * millionths(part(Of::Added)) / 1_000_000, n, "{n} beside {instances}");
+                assert_eq!((instances * millionths(part(Of::Kept))).div_ceil(1_000_000), n, "minimum {n} of {instances}");
+                assert_eq!(instances * millionths(part(Of::Added)) / 1_000_000, n, "surplus {n} of {instances}");
             }
         }
         assert_eq!(read(|it| share(it, Of::Kept, 3), "50%"), Ok(0.5));
-        assert!(read(|it| share(it, Of::Kept, 3), "4").unwrap_err().contains("there are 3 instances"));
+        assert!(read(|it| share(it, Of::Kept, 3), "4").unwrap_err().contains("the app's 3 instances"));
         assert!(read(|it| share(it, Of::Kept, 3), "120%").is_err());
         assert!(read(|it| share(it, Of::Kept, 3), "half").is_err());
     }

@@ -23,7 +23,7 @@ impl Budget {
         if self.bytes.get() > MAX_BYTES { Err(input::too_much_text()) } else { Ok(()) }
     }
 
-    /// Pays for a copy of `node`.
+    /// Accounts for a copy of `node`.
     pub(super) fn spend_on_copy(&self, node: &Node) -> Result<(), String> {
         self.spend(1, node.as_written().map_or(0, str::len))?;
         for field in node.fields().unwrap_or_default() {

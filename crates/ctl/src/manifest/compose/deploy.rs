@@ -1,4 +1,4 @@
-//! How many instances there are, what each may take, where they go, and how one version replaces another.
+//! Converts a service's `deploy` section: replicas, resources, placement and updates.
 
 use super::forms::{amount, seconds, time};
 use super::service::App;
@@ -6,7 +6,7 @@ use crate::manifest::appfile::{Field, Node};
 use serde_json::{Map, Value, json};
 
 impl App<'_> {
-    /// All that stands in `deploy`.
+    /// Converts the keys of `deploy`.
     pub(super) fn deploy(&mut self, node: &Node) {
         for key in node.fields().unwrap_or_default() {
             self.log.taken(key);
@@ -17,19 +17,19 @@ impl App<'_> {
                     self.ask(
                         key.at,
                         "instances",
-                        "Compose runs one on each node: say how many there are by `instances`",
+                        "Compose runs one instance on each node; set `instances` to the number of nodes",
                     );
                     self.fields.entry("instances").or_insert_with(|| json!(1));
                 }
                 "endpoint_mode" => {
-                    self.log.differs(key.at, "others find an app by its name, and are given all its addresses");
+                    self.log.differs(key.at, "an app's name resolves to the addresses of all its instances");
                 }
                 "labels" => self.labels(&key.node),
                 "resources" => self.resources(&key.node),
                 "placement" => self.placement(&key.node),
                 "restart_policy" => self.restart_policy(&key.node),
-                "rollback_config" => self.log.differs(key.at, "an app goes back as it goes on: by `update`"),
-                // What it means for updates depends on all the rest.
+                "rollback_config" => self.log.differs(key.at, "rollbacks use the same `update` settings as updates"),
+                // Handled later, because they depend on the other keys.
                 "mode" | "update_config" => {}
                 name if name.starts_with("x-") => {}
                 _ => self.not_understood(key),
@@ -45,7 +45,7 @@ impl App<'_> {
     }
 
     fn resources(&mut self, node: &Node) {
-        // What is kept free for an instance is what the scheduler counts with.
+        // Reservations come last so that they win: the scheduler counts reserved resources.
         for (kind, keys) in [("limits", node.get("limits")), ("reservations", node.get("reservations"))] {
             for key in keys.and_then(Node::fields).unwrap_or_default() {
                 self.log.taken(key);
@@ -55,7 +55,8 @@ impl App<'_> {
                     ("memory", _) => self.reservation(key),
                     ("pids", _) => self.option("pids-limit", &key.node),
                     ("devices" | "generic_resources", _) => {
-                        let what = "devices are not counted: hold the app to nodes that have them, by `place: { only: { gpu: … } }`";
+                        let what = "devices are not scheduled; restrict the app to nodes that have them with `place: { \
+                         only: { gpu: … } }`";
                         self.left(key, what);
                     }
                     _ => self.not_understood(key),
@@ -64,11 +65,11 @@ impl App<'_> {
         }
     }
 
-    /// A share, which is kept for an instance; the last word counts, that of reservations.
+    /// Sets the CPU reservation. The last call wins.
     pub(super) fn cpus(&mut self, key: &Field) {
         match key.node.as_written().and_then(|it| it.parse::<f64>().ok()) {
             Some(cpus) if cpus > 0.0 => {
-                self.log.differs(key.at, "so much is kept for it; it may have more while others do not need theirs");
+                self.log.differs(key.at, "this is a reservation; the app can use more CPU when it is idle");
                 self.put("cpus", cpus);
             }
             Some(_) => {}
@@ -85,12 +86,12 @@ impl App<'_> {
         }
     }
 
-    /// What is kept for an instance is also what it cannot exceed, unless a limit says more.
+    /// `mem` is both the reservation and the limit. An explicit limit takes precedence.
     pub(super) fn reservation(&mut self, key: &Field) {
         if self.fields.contains_key("mem") {
-            self.log.differs(key.at, "all that the limit allows is kept for it");
+            self.log.differs(key.at, "the full memory limit is reserved");
         } else {
-            self.log.differs(key.at, "it cannot exceed this: `mem` is both");
+            self.log.differs(key.at, "this is also the limit, because `mem` sets both");
             self.memory(key);
         }
     }
@@ -117,7 +118,7 @@ impl App<'_> {
         }
     }
 
-    /// `node.labels.disk == ssd`
+    /// Converts a constraint such as `node.labels.disk == ssd`.
     fn constraint(&mut self, node: &Node) {
         let key = Field { name: "constraints".to_owned(), at: node.at, node: node.clone() };
         let text = node.as_written().unwrap_or_default();
@@ -126,13 +127,13 @@ impl App<'_> {
         match split.map(|(name, value)| (name, attribute(name), value)) {
             Some((_, Some(attribute), value)) => self.place(kind, attribute, Some(json!(value))),
             Some(("node.role" | "node.platform.os" | "node.platform.arch" | "node.id", ..)) => {
-                self.left(&key, "give such nodes an attribute, and name that in `place`: `{ only: { disk: ssd } }`");
+                self.left(&key, "set an attribute on those nodes and use it in `place`: `{ only: { disk: ssd } }`");
             }
             _ => self.not_understood(&key),
         }
     }
 
-    /// Says one thing about nodes: a list of attributes, or a map with their values.
+    /// Adds a placement rule: an attribute, or an attribute and its value.
     fn place(&mut self, kind: &str, attribute: &str, value: Option<Value>) {
         let place = self.fields.entry("place").or_insert_with(|| json!({}));
         let there = &mut place[kind];
@@ -155,7 +156,7 @@ impl App<'_> {
                 ("condition", Some("any")) => {}
                 ("condition" | "max_attempts", _) => {
                     self.log
-                        .differs(key.at, "an app always runs: what ends is started again, ever later where it fails");
+                        .differs(key.at, "an app is always restarted when it exits, with a growing delay after failures");
                 }
                 ("delay", _) => match time(&key.node) {
                     Some(delay) => self.put("restart", json!({ "backoff": delay })),
@@ -164,7 +165,7 @@ impl App<'_> {
                 ("window", _) => {
                     self.log.differs(
                         key.at,
-                        "the delay goes when an instance has lived for as long as it was; see `restart`",
+                        "the delay resets once an instance has run for as long as the delay; see `restart`",
                     );
                 }
                 _ => self.not_understood(key),
@@ -172,7 +173,7 @@ impl App<'_> {
         }
     }
 
-    /// How one version replaces another: so many at once, and which goes first.
+    /// Converts the parallelism and order of `update_config`.
     pub(super) fn update(&mut self, service: &Node) {
         let Some(node) = service.get("deploy").and_then(|it| it.get("update_config")) else { return };
         let instances = self.fields.get("instances").and_then(Value::as_u64).unwrap_or(1);
@@ -193,14 +194,14 @@ impl App<'_> {
             self.log.taken(key);
             match (key.name.as_str(), key.node.as_written()) {
                 ("order", Some("start-first")) if has_data => {
-                    self.log.differs(key.at, "who has the volumes ends first, for they go to the next one");
+                    self.log.differs(key.at, "the old instance stops first, because its replacement takes over its volumes");
                 }
                 ("parallelism" | "order", _) | ("failure_action", Some("pause")) => {}
                 ("failure_action", Some("rollback")) => drop(update.insert("autoRollback".to_owned(), true.into())),
                 ("failure_action" | "max_failure_ratio", _) => {
                     self.log.differs(
                         key.at,
-                        "where one instance fails the deployment waits, and has failed after its deadline",
+                        "if an instance fails, the deployment waits, and fails at its deadline",
                     );
                 }
                 ("monitor", _) => match time(&key.node) {
@@ -211,7 +212,7 @@ impl App<'_> {
                 ("delay", _) => {
                     self.log.differs(
                         key.at,
-                        "the next ones follow when the new ones have lived for a while: `minLive` says how long",
+                        "the update continues once the new instances have been up for `minLive`",
                     );
                 }
                 _ => self.not_understood(key),
@@ -221,7 +222,7 @@ impl App<'_> {
     }
 }
 
-/// An attribute of nodes, as constraints name it.
+/// Returns the node attribute that a constraint refers to.
 fn attribute(name: &str) -> Option<&str> {
     match name {
         "node.hostname" => Some("hostname"),

@@ -23,7 +23,7 @@ impl<'a> EnvFiles<'a> {
         Self { outer, secret_names, budget, variables: Definitions::new(), warnings: Vec::new() }
     }
 
-    /// Adds the variables of one file. An error starts with the file name and the line number, and never quotes a value.
+    /// Adds the variables of one file. An error starts with the file name and line number, and never quotes a value.
     pub(super) fn read(&mut self, file: &str, bytes: &[u8], is_raw: bool) -> Result<(), String> {
         self.budget.spend(0, bytes.len()).map_err(|err| format!("{file}: {err}"))?;
         let decoded = input::decode(bytes);
@@ -57,7 +57,7 @@ impl<'a> EnvFiles<'a> {
         }
     }
 
-    /// Returns a warning if the value lost a part.
+    /// Returns a warning if the value refers to an unset variable.
     fn define(&mut self, statement: Statement<'_>, origin: &Rc<str>) -> Result<Option<String>, String> {
         let Statement { name, value } = statement;
         self.budget.spend(2, 0)?;
@@ -96,7 +96,7 @@ struct Statement<'a> {
 }
 
 enum Value {
-    /// A name alone takes its value from outside.
+    /// A bare name takes its value from outside.
     Inherited,
     Literal(String),
     /// Subject to interpolation.
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_the_line_and_not_the_value() {
+    fn errors_name_the_line_but_not_the_value() {
         for (text, expected) in [
             (&b"K='1\n2'\n\n- hush\n"[..], "e:4: expected NAME=value"),
             (b"K=1\nL=\"hush\n", "e:2: the quoted value is not closed"),

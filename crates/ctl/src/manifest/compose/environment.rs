@@ -65,7 +65,7 @@ impl App<'_> {
             return Some(Entry { name: field.name.clone(), at: field.at, value: value.to_owned(), parts });
         }
         let Some(variable) = (self.project.get)(&field.name) else {
-            self.log.differs(field.at, format!("`{}` is set nowhere, so the app does not get it", field.name));
+            self.log.differs(field.at, format!("`{}` is not set, so it is not passed to the app", field.name));
             return None;
         };
         if let Err(message) = self.project.budget.spend(0, variable.value.len()) {
@@ -143,7 +143,7 @@ impl App<'_> {
         json!(value)
     }
 
-    /// Gives the app a secret of the project, and returns its name.
+    /// Adds a project secret to the app and returns its name.
     pub(super) fn secret(&mut self, wanted: &str, source: SecretSource, description: String) -> String {
         let name = self.project.secrets.borrow_mut().add(wanted, self.service, source, description);
         let path = format!("{}/{name}", self.project.name);

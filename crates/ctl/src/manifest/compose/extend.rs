@@ -1,4 +1,4 @@
-//! What a service has of the one that it extends.
+//! Resolves `extends`.
 
 use super::budget::Budget;
 use super::forms::{items, pairs};
@@ -9,13 +9,13 @@ use crate::manifest::appfile::{Data, Fault, Field, Node};
 use crate::text::input::{self, MAX_DEPTH};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What takes the place of what was there.
+/// Keys that are replaced whole.
 const WHOLE: [&str; 3] = ["command", "entrypoint", "test"];
 
-/// What is a list or a map, and is merged by its names.
+/// Keys that are a list or a map and are merged by name.
 const NAMED: [&str; 7] = ["annotations", "depends_on", "environment", "labels", "networks", "sysctls", "ulimits"];
 
-/// What is a text or a list, and is added to.
+/// Keys that are a string or a list and are appended.
 const LISTED: [&str; 5] = ["dns", "dns_search", "env_file", "profiles", "tmpfs"];
 
 /// Resolves `extends` among the services of one file.
@@ -26,7 +26,7 @@ pub(super) struct Resolver<'a> {
 }
 
 impl Resolver<'_> {
-    /// A service with everything that it inherits.
+    /// Returns a service with everything that it inherits.
     pub(super) fn resolve(&self, service: &Field, log: &mut Log) -> Result<Node, Fault> {
         let mut chain = vec![(service.name.as_str(), &service.node)];
         let mut current = &service.node;
@@ -34,13 +34,13 @@ impl Resolver<'_> {
             if extends.node.get("file").is_some() {
                 log.left(
                     extends.at,
-                    "it is in another file: `docker compose config` writes all in one, to be taken over",
+                    "it refers to another file; merge the files with `docker compose config` and import the result",
                 );
                 break;
             }
             let name = extends.node.get("service").unwrap_or(&extends.node).as_written().unwrap_or_default();
             let Some(base) = self.services.get(name).filter(|_| chain.iter().all(|it| it.0 != name)) else {
-                log.left(extends.at, "there is no such service, or it extends this one");
+                log.left(extends.at, "the service does not exist, or the references form a cycle");
                 break;
             };
             if chain.len() > MAX_DEPTH {
@@ -71,7 +71,7 @@ impl Resolver<'_> {
         }
     }
 
-    /// Lays `over` on `base` by Compose's rule for the key `name`.
+    /// Merges `over` into `base` using Compose's rule for the key `name`.
     fn merge(&self, name: &str, base: Node, over: Node) -> Node {
         let at = over.at;
         let is_other_driver = || base.get("driver").zip(over.get("driver")).is_some_and(|(a, b)| a.data != b.data);
@@ -115,7 +115,7 @@ impl Resolver<'_> {
     }
 }
 
-/// What makes two entries of a list the same: the target of a mount, otherwise the whole entry.
+/// Returns the merge key of a list entry: the target of a mount, or else the whole entry.
 fn identity(name: &str, entry: &Node) -> String {
     let target = entry.get("target").or_else(|| entry.get("source")).unwrap_or(entry).as_written();
     match (name, target) {

@@ -1,11 +1,11 @@
-//! The forms that Compose has for one thing: a text or a list, a list or a map, amounts and times.
+//! Normalizes Compose's alternative notations: string or list, list or map, sizes and durations.
 
 use crate::manifest::appfile::{self, Data, Field, Node};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// One text, or a list of them, each with its place.
+/// Returns a value or a list of values as a list.
 pub(super) fn items(node: &Node) -> Vec<Node> {
     match &node.data {
         Data::List(items) => items.clone(),
@@ -14,17 +14,17 @@ pub(super) fn items(node: &Node) -> Vec<Node> {
     }
 }
 
-/// The items of a list; none for any other value.
+/// Returns the items of a list, or nothing for any other value.
 pub(super) fn list(node: &Node) -> &[Node] {
     if let Data::List(items) = &node.data { items } else { &[] }
 }
 
-/// The entries of a map, for lookups by name.
+/// Indexes a map by name.
 pub(super) fn index(map: Option<&Node>) -> BTreeMap<&str, &Node> {
     map.and_then(Node::fields).unwrap_or_default().iter().map(|it| (it.name.as_str(), &it.node)).collect()
 }
 
-/// The entries of `extra_hosts` in any of its forms, each as `name:address`.
+/// Returns the entries of `extra_hosts`, in any form, as `name:address`.
 pub(super) fn hosts(node: &Node) -> Vec<Node> {
     let mut hosts = Vec::new();
     for Field { name, at, node } in pairs(node) {
@@ -37,12 +37,12 @@ pub(super) fn hosts(node: &Node) -> Vec<Node> {
     hosts
 }
 
-/// The texts of these.
+/// Returns a string or a list of strings as a list.
 pub(super) fn texts(node: &Node) -> Vec<String> {
     items(node).iter().filter_map(Node::as_written).map(str::to_owned).collect()
 }
 
-/// A map, or a list of texts such as `NAME=value`; a name alone has no value.
+/// Reads a map or a list of `NAME=value`. A bare name has a null value.
 pub(super) fn pairs(node: &Node) -> Vec<Field> {
     let pair = |it: &Node| {
         let text = it.as_written()?;
@@ -58,7 +58,7 @@ pub(super) fn pairs(node: &Node) -> Vec<Field> {
     }
 }
 
-/// `50M`, `1.5gb` or a number of bytes, as an app file has it; what is smaller than a MiB is one.
+/// Converts `50M`, `1.5gb` or a number of bytes to an app file size, rounded up to at least 1 MiB.
 pub(super) fn amount(node: &Node) -> Option<String> {
     let text = node.as_written()?.trim().to_ascii_lowercase();
     let (number, unit) = text.split_at(text.find(|it: char| !it.is_ascii_digit() && it != '.').unwrap_or(text.len()));
@@ -75,7 +75,7 @@ pub(super) fn amount(node: &Node) -> Option<String> {
     appfile::size(&json!(mebibytes))?.as_str().map(str::to_owned)
 }
 
-/// A duration in Go's notation, such as `1m30s` or `1.5h`.
+/// Parses a Go duration, such as `1m30s` or `1.5h`.
 pub(super) fn duration(node: &Node) -> Option<Duration> {
     let mut rest = node.as_written().map(str::trim).filter(|it| !it.is_empty())?;
     let is_digit = |it: char| it.is_ascii_digit() || it == '.';
@@ -100,17 +100,17 @@ pub(super) fn duration(node: &Node) -> Option<Duration> {
     Some(total)
 }
 
-/// `1m30s` or `500ms` in whole seconds, one at least unless it is nothing.
+/// Parses a duration and rounds it up to whole seconds.
 pub(super) fn seconds(node: &Node) -> Option<u64> {
     duration(node).map(|it| it.as_secs().saturating_add(u64::from(it.subsec_nanos() > 0)))
 }
 
-/// The same as an app file has it.
+/// Converts a duration to app file notation.
 pub(super) fn time(node: &Node) -> Option<String> {
     seconds(node).map(appfile::time)
 }
 
-/// A boolean in any spelling that Compose accepts.
+/// Parses a boolean in any spelling that Compose accepts.
 pub(super) fn boolean(node: &Node) -> Option<bool> {
     match node.as_written()?.to_ascii_lowercase().as_str() {
         "true" | "yes" | "y" | "on" => Some(true),
@@ -123,7 +123,7 @@ pub(super) fn is_true(node: &Node) -> bool {
     boolean(node) == Some(true)
 }
 
-/// A name as apps, secrets and volumes have it: small letters, digits and single hyphens.
+/// Converts text to a valid app, secret or volume name: lowercase letters, digits and single hyphens.
 pub(super) fn name(text: &str) -> String {
     let words = text.split(|it: char| !it.is_ascii_alphanumeric()).filter(|it| !it.is_empty());
     words.map(str::to_ascii_lowercase).collect::<Vec<_>>().join("-")
@@ -134,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn amounts_times_and_names_are_those_of_app_files() {
+    fn converts_sizes_durations_and_names() {
         let node = |yaml: &str| appfile::parse(yaml).unwrap();
         for (yaml, expect) in
             [("50M", "50MiB"), ("1.5gb", "1.5GiB"), ("1000000", "1MiB"), ("64mib", "64MiB"), ("2g", "2GiB")]

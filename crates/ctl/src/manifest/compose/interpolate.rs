@@ -1,4 +1,4 @@
-//! Compose's variable interpolation: `$NAME`, `${NAME}` and `${NAME:-default}` with its relatives.
+//! Compose's variable interpolation: `$NAME`, `${NAME}`, `${NAME:-default}` and related forms.
 
 use super::budget::Budget;
 use super::variables::{Lookup, Variable};

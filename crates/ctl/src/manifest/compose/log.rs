@@ -1,33 +1,33 @@
-//! What becomes of each key of a compose file: nothing is dropped in silence.
+//! Records the outcome for each Compose key, so that nothing is dropped silently.
 
 use super::forms::list;
 use super::variables::Variable;
 use crate::manifest::appfile::{Fault, Field, Node, Place};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What became of a key.
+/// The outcome of importing a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Fate {
-    /// The app file says the same.
+    /// Imported with the same meaning.
     Taken,
-    /// It is taken over, and is not quite the same here.
+    /// Imported, but behaves differently.
     Differs,
-    /// The app file says nothing of it.
+    /// Not imported.
     Left,
 }
 
-/// What is to be said of a key.
+/// The report entry for a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Remark {
     pub(crate) at: Place,
-    /// The way to it, such as `services.web.privileged`.
+    /// Its path, such as `services.web.privileged`.
     pub(crate) key: String,
     pub(crate) fate: Fate,
-    /// What is different, or what to do instead; nothing where it is taken over.
+    /// The difference or the alternative. Empty if the key was imported unchanged.
     pub(crate) what: String,
 }
 
-/// All that was remarked so far.
+/// The remarks collected so far.
 #[derive(Debug, Default)]
 pub(super) struct Log {
     /// A set, because several services can share a key through an anchor.
@@ -40,17 +40,17 @@ pub(super) struct Log {
 }
 
 impl Log {
-    /// The same is there.
+    /// Records a key as imported unchanged.
     pub(super) fn taken(&mut self, key: &Field) {
         self.add(key.at, Fate::Taken, "");
     }
 
-    /// It is there, but.
+    /// Records a difference in behavior.
     pub(super) fn differs(&mut self, at: Place, what: impl Into<String>) {
         self.add(at, Fate::Differs, what);
     }
 
-    /// It is not there; this does instead.
+    /// Records a skipped key and its alternative.
     pub(super) fn left(&mut self, at: Place, instead: impl Into<String>) {
         self.add(at, Fate::Left, instead);
     }
@@ -66,8 +66,7 @@ impl Log {
         self.remarks.insert((at, fate, what.into()));
     }
 
-    /// Everything in the order of the file, each with the way to its key. Of a key of which there is more to say it is not
-    /// said that it was taken over.
+    /// Returns the remarks in file order. A key with another remark is not also listed as imported.
     pub(super) fn remarks(&self, root: &Node) -> Vec<Remark> {
         let has_more: BTreeSet<Place> = self.remarks.iter().filter(|it| it.1 != Fate::Taken).map(|it| it.0).collect();
         let mut paths = self.remarks.iter().map(|it| (it.0, String::new())).collect();

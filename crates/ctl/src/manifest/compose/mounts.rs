@@ -1,4 +1,4 @@
-//! What is mounted: volumes, directories of the machine, and files that a compose file calls secrets and configs.
+//! Converts mounts: volumes, bind mounts, and Compose secrets and configs.
 
 use super::forms::{is_true, items, list, name};
 use super::secrets::SecretSource;
@@ -9,11 +9,11 @@ use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 
-/// Who has it has the machine.
-pub(super) const SOCKET: &str = "who has the socket of Docker has the whole machine: run such a program beside Ekiden, which \
-                                 shows containers by itself (`ekiden status`, `ekiden logs`)";
+/// The reason for not importing a mount of the Docker socket.
+pub(super) const SOCKET: &str = "access to the Docker socket gives full control of the host; run this service outside Ekiden, or inspect \
+         containers with `ekiden status` and `ekiden logs`";
 
-/// One mount, whichever form it has.
+/// A mount in short or long syntax.
 struct Mount {
     at: Place,
     kind: String,
@@ -23,7 +23,7 @@ struct Mount {
 }
 
 impl App<'_> {
-    /// Volumes by name, directories of the machine by their paths.
+    /// Converts named volumes and bind mounts.
     pub(super) fn volumes(&mut self, node: &Node) {
         // The last mount of a path replaces earlier ones.
         let mut mounts = Definitions::new();
@@ -38,7 +38,7 @@ impl App<'_> {
                 ("volume", Some(source)) => self.volume(&mount, source),
                 ("volume", None) => {
                     let what = format!(
-                        "{} has no name, so it goes with its container, as all that is written there",
+                        "{} is an anonymous volume, so its data is removed with the container",
                         mount.target
                     );
                     self.log.differs(mount.at, what);
@@ -48,7 +48,7 @@ impl App<'_> {
                 (kind, _) => {
                     let key = Field { name: "volumes".to_owned(), at: mount.at, node: it.clone() };
                     let what =
-                        format!("nothing of the kind `{kind}` can be mounted: put {} into the image", mount.target);
+                        format!("mounts of type `{kind}` are not supported; add {} to the image", mount.target);
                     self.left(&key, what);
                 }
             }
@@ -67,9 +67,9 @@ impl App<'_> {
                         for it in it.node.fields().unwrap_or_default() {
                             match it.name.as_str() {
                                 "create_host_path" | "nocopy" | "labels" | "recursive" => {
-                                    self.log.differs(it.at, "Ekiden mounts what is there, and copies nothing into it");
+                                    self.log.differs(it.at, "Ekiden mounts the source as it is and copies nothing into it");
                                 }
-                                _ => self.left(it, "a volume is mounted whole, and for its container alone"),
+                                _ => self.left(it, "a volume is always mounted whole, and only for its own container"),
                             }
                         }
                     }
@@ -100,12 +100,12 @@ impl App<'_> {
         for option in
             mode.split(',').filter(|it| !matches!(*it, "" | "ro" | "rw" | "cached" | "consistent" | "delegated"))
         {
-            self.log.differs(at, format!("the mount option `{option}` is not kept"));
+            self.log.differs(at, format!("the mount option `{option}` is dropped"));
         }
         Some(Mount { at, kind: kind.to_owned(), source: Some(first.to_owned()), target: target.to_owned(), read_only })
     }
 
-    /// A volume that the file names: a directory on the node, or one of a driver.
+    /// Converts a named volume to a persistent or driver volume.
     fn volume(&mut self, mount: &Mount, source: &str) {
         let declared = self.project.declared["volumes"].get(source);
         let driver = declared.and_then(|it| it.get("driver")).and_then(Node::as_written).filter(|it| *it != "local");
@@ -117,12 +117,12 @@ impl App<'_> {
             let others = self.sharing(source);
             let what = if others.is_empty() {
                 format!(
-                    "`{source}` begins empty on one node, to which the app then belongs, and its size is booked there"
+                    "`{source}` starts empty on one node, which reserves its size; the app is then tied to that node"
                 )
             } else {
                 format!(
-                    "`{source}` is a directory of this app alone, while {} had it too: to share it, name a plugin of Docker as \
-                     `driver` in the place of `size`",
+                    "`{source}` is now private to this app, but was shared with {}; to share it, replace `size` with \
+                     a Docker volume plugin in `driver`",
                     others.join(", ")
                 )
             };
@@ -131,7 +131,7 @@ impl App<'_> {
         self.add_volume(&name(source), volume, mount.read_only);
     }
 
-    /// The first few other services that mount a volume.
+    /// Returns the first few other services that mount a volume.
     fn sharing(&self, source: &str) -> Vec<String> {
         const SHOWN: usize = 5;
         let Some(users) = self.project.volume_users.get(source) else { return Vec::new() };
@@ -140,7 +140,7 @@ impl App<'_> {
         others.chain((more > 0).then(|| format!("{more} more"))).collect()
     }
 
-    /// A directory or file of the machine.
+    /// Converts a bind mount.
     fn directory(&mut self, mount: &Mount, source: &str) {
         if source.ends_with("/docker.sock") {
             let key = Field { name: source.to_owned(), at: mount.at, node: Node::text(mount.at, source) };
@@ -148,9 +148,8 @@ impl App<'_> {
         }
         let path = self.project.path(source);
         let what = format!(
-            "{} is mounted from the node's own {}, which has to be there, and allowed: `ekiden dev --volumes-allowed`, \
-             `volumes_allowed` in agent.toml. What is part of the program belongs into its image, and a file of settings can be a \
-             secret",
+            "{} is mounted from {} on the node, which must exist and be allowed by `ekiden dev --volumes-allowed` or \
+             `volumes_allowed` in agent.toml. Consider putting code in the image and configuration files in secrets",
             mount.target,
             path.display()
         );
@@ -165,19 +164,19 @@ impl App<'_> {
             volume["readOnly"] = true.into();
         }
         let volumes = self.fields.entry("volumes").or_insert_with(|| Value::Object(Map::new()));
-        // Two of one name are told apart by their number.
+        // Add a number to duplicate names.
         let n = volumes.as_object().map_or(0, Map::len);
         let name = if volumes.get(name).is_some() { format!("{name}-{}", n + 1) } else { name.to_owned() };
         volumes[name] = volume;
     }
 
-    /// What is called `secrets` or `configs`: files that the cluster keeps, and gives to who names them.
+    /// Converts Compose `secrets` or `configs` to cluster secrets mounted as files.
     pub(super) fn files(&mut self, key: &Field) {
         for it in items(&key.node) {
             let source = it.get("source").unwrap_or(&it).as_written().unwrap_or_default().to_owned();
             let declared = self.project.declared[key.name.as_str()].get(source.as_str()).copied();
             let Some(declared) = declared else {
-                let what = format!("`{source}` is declared nowhere in the file");
+                let what = format!("`{source}` is not declared in the file");
                 self.left(&Field { name: key.name.clone(), at: it.at, node: it }, what);
                 continue;
             };
@@ -194,7 +193,7 @@ impl App<'_> {
             let secret = self.secret(&source, value, format!("{}.{source}", key.name));
             for it in it.fields().unwrap_or_default() {
                 if matches!(it.name.as_str(), "uid" | "gid" | "mode") {
-                    self.log.differs(it.at, "only the user can read it as whom the container runs");
+                    self.log.differs(it.at, "the file is readable only by the container's user");
                 }
             }
             let root = if key.name == "secrets" { "/run/secrets/" } else { "/" };
@@ -205,7 +204,7 @@ impl App<'_> {
     }
 }
 
-/// The services that mount each named volume.
+/// Returns the services that mount each named volume.
 pub(super) fn volume_users<'a>(services: &[(&'a Field, Node)]) -> BTreeMap<String, BTreeSet<&'a str>> {
     let mut users: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
     for (service, node) in services {
@@ -219,7 +218,7 @@ pub(super) fn volume_users<'a>(services: &[(&'a Field, Node)]) -> BTreeMap<Strin
     users
 }
 
-/// A path without `.` and `..`, by its text alone.
+/// Removes `.` and `..` from a path without accessing the file system.
 pub(super) fn plain(path: &Path) -> PathBuf {
     let mut plain = PathBuf::new();
     for it in path.components() {

@@ -1,4 +1,4 @@
-//! How an app is reached: its ports, and the network on which others of the file find it by its name.
+//! Converts a service's ports, networks and health check.
 
 use super::forms::{is_true, items, pairs, texts};
 use super::service::App;
@@ -6,23 +6,23 @@ use crate::manifest::appfile::{self, Field, Node, Place};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 
-/// More ports of one range are not taken over.
+/// Larger port ranges are not imported.
 const RANGE_MAX: u16 = 100;
 
-/// A port of the container.
+/// A container port.
 #[derive(Debug, Default)]
 struct Port {
     at: Place,
     name: Option<String>,
     inside: u16,
-    /// On which port of the machine Compose has it; nothing where any will do.
+    /// The host port in the Compose file, if it is fixed.
     published: Option<String>,
     is_published: bool,
     protocol: Option<String>,
 }
 
 impl App<'_> {
-    /// Reads what says how it is reached.
+    /// Converts the network, host name and ports.
     pub(super) fn network(&mut self, service: &Node) {
         let key =
             |name: &str| service.fields().unwrap_or_default().iter().find(|it| it.name == name && !it.node.is_null());
@@ -40,7 +40,7 @@ impl App<'_> {
             if !is_named {
                 self.option("hostname", &hostname.node);
             } else if hostname.node.as_written() != Some(self.service) {
-                let what = format!("others find it as `{}`, so that is its own name as well", self.service);
+                let what = format!("the host name is `{}`, because other apps resolve it by that name", self.service);
                 self.log.differs(hostname.at, what);
             }
         }
@@ -59,18 +59,18 @@ impl App<'_> {
     fn mode(&mut self, key: &Field) {
         match key.node.as_written().unwrap_or_default() {
             "bridge" | "default" => self.put("network", "bridge"),
-            "host" => self.left(key, "`network: host` has it on the node's own network, where `ports` are the node's"),
-            "none" => self.left(key, "every app is on a network; name no `ports`, and nobody reaches it"),
-            _ => self.left(key, "containers that share a network are one pod: `ekiden help pod`"),
+            "host" => self.left(key, "set `network: host` to use the host network, where `ports` are host ports"),
+            "none" => self.left(key, "every app has a network; omit `ports` to keep it unreachable"),
+            _ => self.left(key, "containers that share a network namespace must be in one pod; see `ekiden help pod`"),
         }
     }
 
-    /// All are on one network.
+    /// Puts all apps on one network.
     fn networks(&mut self, key: &Field) {
         let networks = pairs(&key.node);
         if networks.iter().any(|it| it.name != "default") {
             let what =
-                format!("all apps of the file are on one network, `{}`, where each reaches each", self.project.name);
+                format!("all apps in the file share one network, `{}`, and can reach each other", self.project.name);
             self.log.differs(key.at, what);
         }
         for it in networks.iter().flat_map(|it| it.node.fields().unwrap_or_default()) {
@@ -78,19 +78,19 @@ impl App<'_> {
                 let others: Vec<_> = texts(&it.node).into_iter().filter(|it| *it != self.service).collect();
                 if !others.is_empty() {
                     let what = format!(
-                        "it is found as `{}` alone: call it by that, not by {}",
+                        "the app resolves only as `{}`; use that name instead of {}",
                         self.service,
                         others.join(", ")
                     );
                     self.left(it, what);
                 }
             } else {
-                self.left(it, "Docker chooses the addresses of containers");
+                self.left(it, "Docker assigns container addresses");
             }
         }
     }
 
-    /// `8080:80`, `127.0.0.1:8080:80/udp`, `3000-3005`, or a map.
+    /// Parses `8080:80`, `127.0.0.1:8080:80/udp`, `3000-3005` or a map.
     fn port(&mut self, node: &Node) -> Vec<Port> {
         let wrong = || Field { name: "ports".to_owned(), at: node.at, node: node.clone() };
         let mut port = Port { at: node.at, is_published: true, ..Port::default() };
@@ -99,7 +99,7 @@ impl App<'_> {
             let of = |name| node.get(name).and_then(Node::as_written).map(str::to_owned);
             for it in fields {
                 match it.name.as_str() {
-                    // By `mode` a node answers for others: load balancers do that here.
+                    // `mode` selects Swarm's ingress routing, which a load balancer replaces here.
                     "target" | "published" | "host_ip" | "protocol" | "name" | "mode" | "app_protocol" => {}
                     _ => self.not_understood(it),
                 }
@@ -124,16 +124,16 @@ impl App<'_> {
         let address = address.unwrap_or_default();
         let is_loopback =
             address.starts_with("127.") || address.trim_matches(['[', ']']) == "::1" || address == "localhost";
-        // Docker's default bridge has no ports that stay unpublished.
+        // On Docker's default bridge, every port is published.
         if is_loopback && !self.fields.contains_key("network") {
-            let what = "it is published on this machine alone: here only apps of this file reach it, until `host: 0` \
-                        publishes it to all";
+            let what = "Compose publishes it on loopback only; here only apps in this file can reach it, unless you \
+                     publish it with `host: 0`";
             self.log.differs(node.at, what);
             port.is_published = false;
         } else if !matches!(address.trim_matches(['[', ']']), "" | "0.0.0.0" | "::") {
             let message = format!(
-                "the address {address} is not kept: the port is published on every address of the node; on a named network, \
-                 `host: false` keeps it private"
+                "the address {address} is dropped, and the port is published on every address of the node; on a \
+                 named network, `host: false` keeps it private"
             );
             self.ask(node.at, "ports", message);
         }
@@ -172,7 +172,7 @@ impl App<'_> {
             } else {
                 name
             };
-            // On a network of its own a container has no port of the node, unless one is asked for.
+            // On a named network, a port is published only if it has a host port.
             let host = if port.is_published { json!(0) } else { json!(false) };
             let value = match (&port.protocol, is_named) {
                 (None, false) => json!(port.inside),
@@ -187,18 +187,19 @@ impl App<'_> {
             let mut all: Vec<&str> = fixed.iter().map(|it| it.1.as_str()).collect();
             all.dedup();
             let what = format!(
-                "Compose publishes {}; here a port of the node is chosen, which `ekiden app show` says. With `host: {first}` \
-                 it is that one, and a node has one instance at most",
+                "Compose publishes {}; Ekiden assigns a free host port, which `ekiden app show` prints. Set `host: \
+                 {first}` for a fixed port, which limits the app to one instance per node",
                 all.join(", ")
             );
             self.ask(*at, "ports", what);
         }
         if !fixed.is_empty() && !self.fields.contains_key("health") {
             let what =
-                "Without a health check an instance counts as soon as it runs: `health: { http: / }` asks it first.";
+                "Without a health check, an instance counts as healthy as soon as it starts. Add `health: \
+                 { http: / }` to check it first.";
             self.words.push(("ports", what.to_owned()));
         }
-        // Many programs listen where PORT says, which would be the node's port otherwise.
+        // Many programs listen on $PORT, which would otherwise be the host port.
         if let Some(first) = ports.first().filter(|it| it.is_published) {
             let env = self.fields.entry("env").or_insert_with(|| json!({}));
             if env.get("PORT").is_none() {
@@ -216,7 +217,7 @@ impl App<'_> {
         }
     }
 
-    /// Checks run in the container, as Compose has them.
+    /// Converts `healthcheck` to a command check, which runs in the container as in Compose.
     pub(super) fn health(&mut self, node: &Node) {
         let mut health = Map::new();
         for key in node.fields().unwrap_or_default() {
@@ -224,7 +225,7 @@ impl App<'_> {
             let (name, value) = match key.name.as_str() {
                 "disable" if is_true(&key.node) => return,
                 "disable" => continue,
-                // The image's own check is turned off, which nobody asks here.
+                // This disables the image's own check, which Ekiden never runs.
                 "test"
                     if key.node.as_written().is_none() && texts(&key.node).first().is_some_and(|it| it == "NONE") =>
                 {
@@ -240,7 +241,7 @@ impl App<'_> {
                 "start_interval" => {
                     self.log.differs(
                         key.at,
-                        "until it is healthy for the first time an instance is asked ever later, from 100 ms on",
+                        "until it first passes, the check runs at growing intervals, starting at 100 ms",
                     );
                     continue;
                 }
@@ -266,7 +267,7 @@ impl App<'_> {
         self.whole_seconds(key).map(|it| appfile::time(it).into())
     }
 
-    /// A check as a line for a shell.
+    /// Converts a health check's `test` to a shell command.
     fn health_command(&mut self, test: &Field) -> Option<String> {
         let words = texts(&test.node);
         let words: Vec<&str> = words.iter().map(String::as_str).collect();

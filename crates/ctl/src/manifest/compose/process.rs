@@ -7,7 +7,7 @@ use crate::manifest::appfile::{Data, Field, Node};
 use crate::text::input::false_space;
 
 impl App<'_> {
-    /// The command, and what it is given to.
+    /// Converts `entrypoint` and `command`.
     pub(super) fn run(&mut self, service: &Node) {
         let key =
             |name: &str| service.fields().unwrap_or_default().iter().find(|it| it.name == name && !it.node.is_null());

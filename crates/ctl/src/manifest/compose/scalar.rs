@@ -1,6 +1,6 @@
 //! The strings that Compose makes of unquoted YAML scalars: it reads them as numbers or booleans and prints them with Go.
 
-/// The value of an unquoted scalar, or `None` for null.
+/// Returns the value of an unquoted scalar, or `None` for null.
 pub(super) fn resolve(text: &str) -> Option<String> {
     Some(match text {
         "" | "~" | "null" | "Null" | "NULL" => return None,
@@ -9,7 +9,7 @@ pub(super) fn resolve(text: &str) -> Option<String> {
     })
 }
 
-/// A warning for a scalar that Compose does not pass on as written.
+/// Returns a warning if Compose does not pass the scalar on as written.
 pub(super) fn surprise(written: &str, value: &str) -> Option<String> {
     if written != value {
         return Some(format!("Compose reads the unquoted `{written}` as `{value}`; quote it to keep it as written"));

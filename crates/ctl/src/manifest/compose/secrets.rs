@@ -4,7 +4,7 @@ use super::forms;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-/// Where the value of a secret is.
+/// The source of a secret's value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum SecretSource {
     /// The value itself.

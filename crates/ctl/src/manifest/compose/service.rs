@@ -1,4 +1,4 @@
-//! A service becomes an app: one arm for each key that there is.
+//! Converts a Compose service to an app, key by key.
 
 use super::Around;
 use super::budget::Budget;
@@ -15,11 +15,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use wire::definition::nearest;
 
-/// What all services of a file share.
+/// State shared by all services of a file.
 pub(super) struct Project<'a> {
-    /// The group that the apps are in, and the Docker network on which they find each other.
+    /// The name of the apps' group and of their Docker network.
     pub(super) name: String,
-    /// What Compose calls it, as in the names of the images that it builds.
+    /// Compose's project name, as used in the names of built images.
     pub(super) own_name: &'a str,
     pub(super) around: &'a Around<'a>,
     pub(super) annotations: &'a Annotations,
@@ -29,7 +29,7 @@ pub(super) struct Project<'a> {
     pub(super) volume_users: BTreeMap<String, BTreeSet<&'a str>>,
     /// The services that become apps.
     pub(super) services: BTreeSet<&'a str>,
-    /// Those of them that run once and end.
+    /// The services that run once and exit.
     pub(super) jobs: BTreeSet<String>,
     /// The variables that were interpolated into each string.
     pub(super) used: &'a BTreeMap<Place, Vec<Variable>>,
@@ -46,20 +46,20 @@ impl Project<'_> {
     }
 }
 
-/// An app on its way.
+/// An app being built from a service.
 pub(super) struct App<'a> {
-    /// As Compose calls the service.
+    /// The Compose service name.
     pub(super) service: &'a str,
     pub(super) project: &'a Project<'a>,
     pub(super) log: &'a mut Log,
     pub(super) fields: Map<String, Value>,
-    /// Options of Docker.
+    /// Docker parameters.
     pub(super) parameters: Vec<(&'static str, String)>,
-    /// What a person should know, by the field above which it stands; by no name above the app.
+    /// Comments for the app file, by the field that they precede. An empty name means the app itself.
     pub(super) words: Vec<(&'static str, String)>,
 }
 
-/// Keys that mean an option of Docker of which there may be several, each a text.
+/// Keys that map to a repeatable Docker parameter.
 const OPTIONS: [(&str, &str); 7] = [
     ("cap_drop", "cap-drop"),
     ("dns", "dns"),
@@ -70,46 +70,46 @@ const OPTIONS: [(&str, &str); 7] = [
     ("stop_signal", "stop-signal"),
 ];
 
-/// Keys that say nothing of how an app runs.
+/// Keys that do not affect how an app runs.
 const SILENT: [&str; 5] = ["attach", "develop", "extends", "profiles", "version"];
 
-/// Keys of which an app file says nothing, and what does instead.
+/// Unsupported keys, with an alternative for each.
 const LEFT: [(&str, &str); 32] = [
-    ("annotations", "give them as `labels`"),
-    ("blkio_config", "keep who needs its disk for itself on nodes of its own, by `place`"),
-    ("cgroup", "each container has a group of its own"),
-    ("cgroup_parent", "the agent decides where containers are accounted"),
-    ("cpu_count", "say it by `cpus`"),
-    ("cpu_percent", "say it by `cpus`"),
-    ("cpu_period", "say it by `cpus`"),
-    ("cpu_quota", "say it by `cpus`"),
-    ("cpu_rt_period", "say it by `cpus`"),
-    ("cpu_rt_runtime", "say it by `cpus`"),
-    ("cpu_shares", "say it by `cpus`, which is a share already"),
-    ("cpuset", "say it by `cpus`: no instance has processors of its own"),
-    ("credential_spec", "it is for Windows"),
-    ("device_cgroup_rules", "name the devices themselves"),
-    ("domainname", "put the whole name into the option `hostname`"),
-    ("external_links", "call it by its name in Consul, such as `db-shop.service.consul`"),
-    ("gpus", "GPUs are not counted: hold the app to nodes with one, by `place: { only: { gpu: … } }`"),
-    ("isolation", "it is for Windows"),
-    ("label_file", "write what it says into `labels`"),
-    ("links", "apps of this file find each other by their names; call it by that"),
-    ("mac_address", "Docker chooses it"),
-    ("mem_swappiness", "set it on the nodes, by `vm.swappiness`"),
-    ("models", "run the model as an app of its own, and give its address in `env`"),
-    ("oom_kill_disable", "give it more `mem`: who exceeds it is ended and started again"),
-    ("post_start", "do it in the command itself, before the program begins"),
-    ("pre_stop", "have the program do it when it is told to stop, by SIGTERM"),
-    ("provider", "what it makes is not run by Docker: have it beside, and give its address in `env`"),
-    ("runtime", "set `default-runtime` in the nodes' daemon.json, and hold the app to them by `place`"),
-    ("storage_opt", "set it in the nodes' daemon.json"),
-    ("userns_mode", "set `userns-remap` in the nodes' daemon.json"),
-    ("uts", "each container has a host name of its own"),
-    ("volumes_from", "give both apps the same volume of a `driver`, or run them as one pod"),
+    ("annotations", "use `labels` instead"),
+    ("blkio_config", "use `place` to run disk-heavy apps on dedicated nodes"),
+    ("cgroup", "each container has its own cgroup"),
+    ("cgroup_parent", "the agent chooses the parent cgroup"),
+    ("cpu_count", "use `cpus` instead"),
+    ("cpu_percent", "use `cpus` instead"),
+    ("cpu_period", "use `cpus` instead"),
+    ("cpu_quota", "use `cpus` instead"),
+    ("cpu_rt_period", "use `cpus` instead"),
+    ("cpu_rt_runtime", "use `cpus` instead"),
+    ("cpu_shares", "use `cpus` instead, which is already a share"),
+    ("cpuset", "use `cpus` instead; instances are not pinned to CPUs"),
+    ("credential_spec", "it applies only to Windows"),
+    ("device_cgroup_rules", "list the individual devices instead"),
+    ("domainname", "put the fully qualified name in the `hostname` parameter"),
+    ("external_links", "use the service's Consul name, such as `db-shop.service.consul`"),
+    ("gpus", "GPUs are not scheduled; restrict the app to nodes that have one with `place: { only: { gpu: … } }`"),
+    ("isolation", "it applies only to Windows"),
+    ("label_file", "copy its content to `labels`"),
+    ("links", "apps in this file already resolve each other by name"),
+    ("mac_address", "Docker assigns the MAC address"),
+    ("mem_swappiness", "set `vm.swappiness` on the nodes"),
+    ("models", "run the model as a separate app and pass its address in `env`"),
+    ("oom_kill_disable", "raise `mem` instead; an instance that exceeds it is killed and restarted"),
+    ("post_start", "run it as part of the command, before the main program"),
+    ("pre_stop", "handle SIGTERM in the program instead"),
+    ("provider", "Docker does not run this service; run it separately and pass its address in `env`"),
+    ("runtime", "set `default-runtime` in daemon.json on some nodes, and select them with `place`"),
+    ("storage_opt", "set it in daemon.json on the nodes"),
+    ("userns_mode", "set `userns-remap` in daemon.json on the nodes"),
+    ("uts", "each container has its own host name"),
+    ("volumes_from", "give both apps the same `driver` volume, or run them in one pod"),
 ];
 
-/// Keys that have an arm of their own.
+/// Supported keys, for suggesting corrections.
 const KNOWN: [&str; 48] = [
     "attach",
     "build",
@@ -161,11 +161,11 @@ const KNOWN: [&str; 48] = [
     "working_dir",
 ];
 
-/// What reaches beyond the container: which option of Docker it is, if an operator allows it.
+/// Keys that weaken isolation, with the Docker parameter that an operator must allow.
 const GRANTED: [(&str, &str); 3] = [("cap_add", "cap-add"), ("devices", "device"), ("security_opt", "security-opt")];
 
 impl<'a> App<'a> {
-    /// Reads a service, whatever it extends already in it.
+    /// Converts a service whose `extends` is already resolved.
     pub(super) fn read(service: &'a Field, node: &Node, project: &'a Project<'a>, log: &'a mut Log) -> Self {
         let mut app = Self {
             service: &service.name,
@@ -207,10 +207,10 @@ impl<'a> App<'a> {
             "build" => self.build(key, service),
             "user" => self.put_text("user", node),
             "tty" => self.put("tty", is_true(node)),
-            // All that the process has is read together, and all that it is reached by.
+            // Handled later, together with related keys.
             "command" | "entrypoint" | "environment" | "env_file" | "ports" | "expose" | "networks"
             | "network_mode" | "hostname" => {}
-            "healthcheck" if self.is_job() => self.log.differs(key.at, "a job is well when it ends with exit code 0"),
+            "healthcheck" if self.is_job() => self.log.differs(key.at, "jobs have no health check; exit code 0 means success"),
             "healthcheck" => self.health(node),
             "depends_on" => self.dependencies(node),
             "deploy" => self.deploy(node),
@@ -238,7 +238,7 @@ impl<'a> App<'a> {
             },
             "oom_score_adj" => match node.as_written() {
                 Some(it) if it.starts_with('-') => {
-                    self.left(key, "who goes last when memory is short is for the node to say");
+                    self.left(key, "negative values are not supported; the node decides what to protect from the OOM killer");
                 }
                 _ => self.option("oom-score-adj", node),
             },
@@ -246,17 +246,19 @@ impl<'a> App<'a> {
             "sysctls" => self.sysctls(node),
             "ulimits" => self.ulimits(node),
             "container_name" => {
-                let what = "instances are named by the cluster, for there may be several; others find it by the name of its service";
+                let what = "Ekiden names containers, because an app can have several; other apps resolve it by its \
+                         service name";
                 self.log.differs(key.at, what);
             }
-            "stdin_open" => self.log.differs(key.at, "nobody is at its stdin: `ekiden exec` runs a shell beside it"),
-            "platform" => self.log.differs(key.at, "an image runs on what the nodes are: hold it to some by `place`"),
+            "stdin_open" => self.log.differs(key.at, "nothing is attached to stdin; use `ekiden exec` for a shell"),
+            "platform" => self.log.differs(key.at, "images run on the node's platform; select nodes with `place`"),
             "pull_policy" | "pull_refresh_after" => self.pull(key),
             "privileged" => {
-                self.left(key, "it gives the node away; where an operator allows `privileged`, `container: { docker: { privileged: true } }`");
+                self.left(key, "it gives full control of the node; if an operator allows `privileged`, set `container: { \
+                         docker: { privileged: true } }`");
             }
             "pid" | "ipc" => {
-                self.left(key, "containers have their own; programs that must see each other run in one pod");
+                self.left(key, "each container has its own namespace; run programs that must see each other in one pod");
             }
             "use_api_socket" => self.left(key, SOCKET),
             name if SILENT.contains(&name) => {}
@@ -264,7 +266,7 @@ impl<'a> App<'a> {
         }
     }
 
-    /// What is an option of Docker, what is not taken over, and what nobody knows.
+    /// Handles Docker parameters, unsupported keys and unknown keys.
     fn other(&mut self, name: &str, key: &Field) {
         let known = |table: &[(&str, &'static str)]| table.iter().find(|it| it.0 == name).map(|it| it.1);
         if let Some(option) = known(&OPTIONS) {
@@ -276,20 +278,20 @@ impl<'a> App<'a> {
             self.left(
                 key,
                 format!(
-                    "it reaches beyond the container; where an operator allows `{option}` it is an option of Docker: `container: {{ \
-                     docker: {{ parameters: [{{ key: {option}, value: \"{value}\" }}] }} }}`"
+                    "it weakens container isolation; if an operator allows `{option}`, set it as a Docker parameter: \
+                     `container: {{ docker: {{ parameters: [{{ key: {option}, value: \"{value}\" }}] }} }}`"
                 ),
             );
         } else if let Some(instead) = known(&LEFT) {
             self.left(key, instead);
         } else {
             let known: Vec<&str> = KNOWN.iter().copied().chain(LEFT.iter().map(|it| it.0)).collect();
-            let meant = nearest(name, &known).map(|it| format!(": did you mean `{it}`?")).unwrap_or_default();
-            self.log.left(key.at, format!("Compose knows no such key{meant}"));
+            let meant = nearest(name, &known).map(|it| format!("; did you mean `{it}`?")).unwrap_or_default();
+            self.log.left(key.at, format!("not a Compose key{meant}"));
         }
     }
 
-    /// Says a field of the app.
+    /// Sets a field of the app.
     pub(super) fn put(&mut self, field: &str, value: impl Into<Value>) {
         self.fields.insert(field.to_owned(), value.into());
     }
@@ -300,12 +302,12 @@ impl<'a> App<'a> {
         }
     }
 
-    /// Sets an option of Docker.
+    /// Adds a Docker parameter.
     pub(super) fn option(&mut self, option: &'static str, node: &Node) {
         self.parameters.extend(node.as_written().map(|it| (option, it.to_owned())));
     }
 
-    /// The entries of a map of strings, or of a list of `NAME=value`. Entries of any other shape are reported.
+    /// Returns the entries of a string map or a `NAME=value` list, and reports malformed ones.
     pub(super) fn strings(&mut self, name: &str, node: &Node) -> Vec<Field> {
         let mut wrong: Vec<Place> = match &node.data {
             Data::List(items) => items.iter().filter(|it| it.as_written().is_none()).map(|it| it.at).collect(),
@@ -316,13 +318,13 @@ impl<'a> App<'a> {
         wrong.extend(invalid.iter().map(|it| it.at));
         for at in wrong {
             let message = "expected `NAME: value` in a map or `NAME=value` in a list";
-            self.words.push(("", format!("An entry of `{name}` is left out: {message}.")));
+            self.words.push(("", format!("An entry of `{name}` was skipped: {message}.")));
             self.log.left(at, message);
         }
         valid
     }
 
-    /// A duration, with a remark if it has to be rounded up.
+    /// Parses a duration, with a remark if it has to be rounded up.
     pub(super) fn whole_seconds(&mut self, key: &Field) -> Option<u64> {
         let seconds = seconds(&key.node)?;
         if duration(&key.node).is_some_and(|it| it.subsec_nanos() > 0) {
@@ -331,14 +333,14 @@ impl<'a> App<'a> {
         Some(seconds)
     }
 
-    /// The app file says nothing of it, and names it for whoever reads that.
+    /// Records a skipped key, in the report and as a comment in the app file.
     pub(super) fn left(&mut self, key: &Field, instead: impl Into<String>) {
         let instead = instead.into();
-        self.words.push(("", format!("`{}` is left out: {instead}.", key.name)));
+        self.words.push(("", format!("`{}` was skipped: {instead}.", key.name)));
         self.log.left(key.at, instead);
     }
 
-    /// A person should look at what stands there now.
+    /// Flags a field for review, in the report and as a comment in the app file.
     pub(super) fn ask(&mut self, at: Place, field: &'static str, what: impl Into<String>) {
         let what = what.into();
         let mut sentence = what.clone();
@@ -350,7 +352,7 @@ impl<'a> App<'a> {
     }
 
     pub(super) fn not_understood(&mut self, key: &Field) {
-        let what = format!("`{}` is not understood", key.node.as_written().unwrap_or(key.node.kind()));
+        let what = format!("invalid value `{}`", key.node.as_written().unwrap_or(key.node.kind()));
         self.left(key, what);
     }
 
@@ -359,8 +361,8 @@ impl<'a> App<'a> {
         if service.get("image").is_none() {
             self.put("image", own);
         }
-        let what = "`docker compose build` makes it on this machine; elsewhere CI builds and pushes it, and names it by \
-                    `ekiden deploy --image`";
+        let what = "`docker compose build` builds the image on this host only; for other nodes, build and push it in CI \
+                 and pass it to `ekiden deploy --image`";
         self.ask(key.at, "image", what);
     }
 
@@ -368,7 +370,7 @@ impl<'a> App<'a> {
         let (there, gone): (Vec<_>, Vec<_>) =
             pairs(node).into_iter().partition(|it| self.project.services.contains(it.name.as_str()));
         for it in gone {
-            self.log.differs(it.at, format!("`{}` is no app of this file, so nobody waits for it", it.name));
+            self.log.differs(it.at, format!("`{}` is not an app in this file, so the dependency is dropped", it.name));
         }
         let names: Vec<Value> = there.iter().map(|it| name(&it.name).into()).collect();
         if !names.is_empty() {
@@ -391,10 +393,10 @@ impl<'a> App<'a> {
     fn restart(&mut self, key: &Field) {
         if self.is_job() {
             if matches!(key.node.as_written(), Some(it) if it != "no") {
-                self.log.differs(key.at, "a job is tried once: `job: { attempts: 3 }` has it tried again");
+                self.log.differs(key.at, "a job runs once; set `job: { attempts: 3 }` to retry it");
             }
         } else if !matches!(key.node.as_written(), Some("always" | "unless-stopped")) {
-            self.log.differs(key.at, "an app always runs: what ends is started again, ever later where it fails");
+            self.log.differs(key.at, "an app is always restarted when it exits, with a growing delay after failures");
         }
     }
 
@@ -419,7 +421,7 @@ impl<'a> App<'a> {
         match (key.node.as_written(), amount(&key.node)) {
             (Some("-1"), _) => self.option(option, &key.node),
             (Some(written), Some(_)) => {
-                // Docker has them without the B.
+                // Docker's units have no `B` suffix.
                 let text = written.to_ascii_lowercase();
                 self.parameters.push((option, text.trim_end_matches('b').trim_end_matches('i').to_owned()));
             }
@@ -432,7 +434,7 @@ impl<'a> App<'a> {
             if it.name.starts_with("net.") {
                 self.parameters.push(("sysctl", format!("{}={}", it.name, it.node.as_written().unwrap_or_default())));
             } else {
-                self.left(&it, "only `net.*` is the container's own: set it on the nodes");
+                self.left(&it, "only `net.*` can be set per container; set this one on the nodes");
             }
         }
     }
@@ -457,22 +459,22 @@ impl<'a> App<'a> {
         if key.node.as_written() == Some("always") {
             self.docker("forcePullImage", true);
         } else {
-            let what = "an image is pulled where a node has not got it; `ekiden deploy --refresh` looks up what a tag stands for";
+            let what = "an image is pulled only if the node lacks it; `ekiden deploy --refresh` resolves the tag again";
             self.log.differs(key.at, what);
         }
     }
 
-    /// A field that only Marathon's form has.
+    /// Sets a `container.docker` field, which has no short form.
     fn docker(&mut self, name: &str, value: impl Into<Value>) {
         self.fields.entry("container").or_insert_with(|| json!({ "docker": {} }))["docker"][name] = value.into();
     }
 
     fn finish(&mut self) {
         if !self.fields.contains_key("image") {
-            self.words.push(("", "It has no image: name one.".to_owned()));
+            self.words.push(("", "This app has no image. Set one.".to_owned()));
         }
         let mut parameters = std::mem::take(&mut self.parameters);
-        // `deploy` has some of them once more.
+        // `deploy` can repeat some parameters.
         let mut seen = BTreeSet::new();
         parameters.retain(|it| seen.insert(it.clone()));
         if !parameters.is_empty() {

@@ -54,7 +54,7 @@ impl<T> Definitions<T> {
     }
 }
 
-/// Whether a variable looks confidential, by its name or by its value.
+/// Returns whether a variable looks confidential, by its name or value.
 pub(super) fn is_sensitive(name: &str, value: &str) -> bool {
     has_secret_name(name) || has_password(value)
 }

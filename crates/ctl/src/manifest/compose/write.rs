@@ -1,25 +1,25 @@
-//! The app file that a compose file becomes, with a word where a person has something to decide.
+//! Writes the imported app file, with comments where the user must decide something.
 
 use crate::manifest::appfile::{in_order, parse, to_yaml};
 use serde_json::{Map, Value, json};
 use std::fmt::Write as _;
 
-/// Comments have so many characters on a line.
+/// The line width of comments.
 const WIDTH: usize = 116;
 
-/// What an app has of which the compose file says nothing.
+/// Defaults for resources that the Compose file does not set.
 const DEFAULTS: [(&str, &str); 2] = [("cpus", "0.1"), ("mem", "512MiB")];
 
-/// An app that is complete.
+/// A converted app.
 #[derive(Debug)]
 pub(super) struct Written {
     pub(super) name: String,
     pub(super) fields: Map<String, Value>,
-    /// By the field above which they stand; by no name above the app.
+    /// Comments, by the field that they precede. An empty name means the app itself.
     pub(super) words: Vec<(&'static str, String)>,
 }
 
-/// The text of the app file.
+/// Returns the text of the app file.
 pub(super) fn write(
     source: &str,
     project: &str,
@@ -32,16 +32,16 @@ pub(super) fn write(
         &mut text,
         0,
         &format!(
-            "Made of {source} by `ekiden init --from`. `ekiden deploy --wait` makes it so, `ekiden help app-file` lists all that can \
-             stand here."
+            "Generated from {source} by `ekiden init --from`. Deploy it with `ekiden deploy --wait`. See `ekiden \
+             help app-file` for all keys."
         ),
     );
     let first = apps.first().map_or("web", |it| &it.name);
     if apps.len() > 1 {
         let what = format!(
-            "\nThe apps find each other by their names, on the Docker network `{project}`, as long as they are on one machine. Where \
-             there are several, have Docker make a network of that name before that spans them, or call an app by its name in \
-             Consul, such as `{first}-{project}.service.consul`."
+            "\nOn a single host, the apps resolve each other by name on the Docker network `{project}`. With several \
+             hosts, first create a multi-host Docker network with that name, or use the apps' Consul names, such as \
+             `{first}-{project}.service.consul`."
         );
         comment(&mut text, 0, &what);
     }
@@ -57,7 +57,7 @@ pub(super) fn write(
         }
     }
     if defaults != json!({}) {
-        comment(&mut text, 0, "Of this the compose file says nothing: `ekiden top` shows what they need.");
+        comment(&mut text, 0, "The Compose file does not set these. Use `ekiden top` to see actual usage.");
     }
     defaults["network"] = project.into();
     text.push_str(&to_yaml(&json!({ "defaults": defaults })));
@@ -85,11 +85,11 @@ fn name(name: &str) -> String {
     if is_plain { name.to_owned() } else { format!("\"{name}\"") }
 }
 
-/// One field of an app, indented for its place in the file.
+/// Formats one field of an app, with its indentation.
 fn app_field(field: &str, value: &Value) -> String {
     let whole = json!({ "apps": { "app": { field: value } } });
     let yaml = to_yaml(&whole);
-    // A block scalar can depend on the blank lines that follow it. JSON is unambiguous wherever it stands.
+    // A block scalar can depend on the blank lines that follow it. JSON is unambiguous in any position.
     let is_stable =
         |ending: &&str| parse(&format!("{}{ending}", yaml.trim_end())).is_ok_and(|it| it.to_json() == whole);
     let endings: &[&str] = if yaml.contains(['|', '>']) { &["\n", "\n\n"] } else { &["\n"] };
@@ -112,7 +112,7 @@ fn words(text: &mut String, indent: usize, app: &Written, field: &str) {
     app.words.iter().filter(|it| it.0 == field).for_each(|it| comment(text, indent, &it.1));
 }
 
-/// Writes a comment over as many lines as it needs; each of its own begins one.
+/// Writes a word-wrapped comment, keeping explicit line breaks.
 fn comment(text: &mut String, indent: usize, what: &str) {
     for line in what.split('\n') {
         let begin = format!("{:indent$}#", "");

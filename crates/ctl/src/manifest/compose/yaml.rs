@@ -9,7 +9,7 @@ use crate::manifest::appfile::{Data, Fault, Field, Node, Place};
 use serde_saphyr::granit_parser::{Event, Parser, ScalarStyle, ScanError, Span, StrInput, Tag};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What the tree alone does not show.
+/// Information that the tree does not hold.
 #[derive(Debug, Default)]
 pub(super) struct Annotations {
     /// Warnings about unquoted scalars that YAML does not read as written.

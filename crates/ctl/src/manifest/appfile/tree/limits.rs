@@ -32,7 +32,8 @@ fn too_deep() -> String {
 }
 
 impl Fault {
-    /// The first place where a file exceeds a limit. Syntax errors are left to the parser that builds the tree.
+    /// Returns the first position at which a file exceeds a limit. Syntax errors are left to the parser that builds the
+    /// tree.
     pub(crate) fn exceeded_limit(text: &str) -> Option<Self> {
         let fault = |at: &Marker, what| Self::new(Place { line: at.line(), column: at.col() + 1, length: 1 }, what);
         let mut options = Options::default();
@@ -40,7 +41,7 @@ impl Fault {
         let mut anchors: BTreeMap<usize, Size> = BTreeMap::new();
         // The lists and maps around the current event, each with its anchor and the size of its content so far.
         let mut open: Vec<(Option<usize>, Size)> = Vec::new();
-        // Readers keep a copy of every anchored value, so nested anchors add up as well.
+        // Parsers keep a copy of every anchored value, so nested anchors add up as well.
         let (mut total, mut anchored) = (Size::default(), Size::default());
         for event in Parser::new_from_str_with_options(text, options) {
             let (event, span) = match event {
