@@ -1,10 +1,10 @@
-//! The one place where the agent reads the time.
+//! The agent's only source of time.
 
 use model::Timestamp;
 use std::time::{Duration, Instant, SystemTime};
 
-/// Wall-clock time at the start, moved on by the monotonic clock: it never goes back, and a jump of the machine's
-/// clock neither ends a grace period nor starts one.
+/// The wall-clock time at startup, advanced by the monotonic clock, so that system clock jumps do not affect grace
+/// periods.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Clock {
     started: Instant,
@@ -12,17 +12,17 @@ pub(crate) struct Clock {
 }
 
 impl Clock {
-    /// A clock that starts now.
+    /// Creates a clock that starts now.
     pub(crate) fn new() -> Self {
         Self { started: Instant::now(), started_at: SystemTime::now().into() }
     }
 
-    /// The time.
+    /// Returns the current time.
     pub(crate) fn now(&self) -> Timestamp {
         self.started_at.plus_ms(self.started.elapsed().as_millis() as u64)
     }
 
-    /// When a moment of this clock comes, for the runtime's timers.
+    /// Converts a time of this clock to an `Instant` for timers.
     pub(crate) fn instant(&self, time: Timestamp) -> Instant {
         self.started + Duration::from_millis(time.since_ms(self.started_at))
     }

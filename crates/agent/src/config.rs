@@ -1,5 +1,5 @@
-//! What an operator says to an agent: [`Args`] as written, [`Config`] as meant. `deploy/config/agent.toml` documents
-//! every key.
+//! Agent configuration: [`Args`] as written and [`Config`] after validation. `deploy/config/agent.toml` documents every
+//! key.
 
 mod image_gc;
 mod resources;
@@ -16,209 +16,210 @@ use std::time::Duration;
 pub use image_gc::ImageGcConfig;
 pub use resources::{ReserveArgs, ResourceArgs};
 
-/// What an operator wrote: `agent.toml`. Every key that is left out has a default, but `servers`.
+/// The contents of `agent.toml`. Every key except `servers` has a default.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Args {
-    /// The node's name; the machine's host name.
+    /// The node's name. Defaults to the host name.
     pub name: Option<String>,
-    /// Host name or address under which others reach the node's ports; the one it has towards the first server.
+    /// The host name or address at which the node's ports are reachable. Defaults to the local address on the route to
+    /// the first server.
     pub address: Option<String>,
-    /// The members' link addresses, `host:port`.
+    /// The servers' RPC addresses, as `host:port`.
     pub servers: Vec<String>,
-    /// Where the agent keeps its files.
+    /// The agent's data directory.
     pub data_dir: Option<PathBuf>,
-    /// Where `GET /metrics` is served, `address:port`; nowhere if absent.
+    /// The `address:port` that serves `GET /metrics`. Disabled by default.
     pub listen: Option<String>,
-    /// What is logged, as a `tracing` filter: `info`, or `info,agent=debug`.
+    /// A `tracing` filter, such as `info` or `info,agent=debug`.
     pub log: Option<String>,
     /// `text` or `json`.
     pub log_format: Option<String>,
-    /// Attributes that constraints may name.
+    /// Attributes for use in constraints.
     pub attributes: BTreeMap<String, String>,
-    /// What kind of machine it is: the attribute `profile`.
+    /// The machine type, exposed as the attribute `profile`.
     pub profile: Option<String>,
-    /// What it costs in an hour, a decimal number: the attribute `price_per_hour`.
+    /// The hourly price as a decimal number, exposed as the attribute `price_per_hour`.
     pub price_per_hour: Option<String>,
-    /// Directories below which apps may mount host volumes.
+    /// Directories under which apps may mount host volumes.
     pub volumes_allowed: Vec<PathBuf>,
     /// Docker volume drivers that apps may use.
     pub volume_drivers: Vec<String>,
-    /// Docker's options that apps may have beside the harmless ones, `name` or `name=value`; those of
-    /// [`Grants::default`] if absent.
+    /// Privileged Docker parameters that apps may use, as `name` or `name=value`. Defaults to [`Grants::default`].
     pub parameters_allowed: Option<Vec<String>>,
-    /// Whether users may run commands inside of containers; no.
+    /// Whether users may run commands in containers. Defaults to false.
     pub exec: bool,
-    /// What the machine has for instances.
+    /// The node's total resources.
     pub resources: ResourceArgs,
-    /// What of it is the machine's own.
+    /// Resources reserved for the system.
     pub reserve: ReserveArgs,
-    /// The host ports it offers.
+    /// The host port range.
     pub ports: PortArgs,
-    /// The Docker engine.
+    /// Docker settings.
     pub docker: DockerArgs,
-    /// Files that apps have fetched before they start.
+    /// Settings for files that apps fetch before they start.
     pub fetch: FetchArgs,
-    /// Where snapshots of apps' data are kept.
+    /// The store for app data snapshots.
     pub data: store::Args,
-    /// What instances that ended left behind.
+    /// Retention of failure diagnostics.
     pub evidence: EvidenceArgs,
-    /// The node's own Consul agent.
+    /// The local Consul agent.
     pub consul: ConsulArgs,
 }
 
-/// The host ports that are offered when an app leaves the choice.
+/// The range of dynamically assigned host ports.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct PortArgs {
-    /// The lowest; 31000.
+    /// The lowest port. Defaults to 31000.
     pub first: Option<u16>,
-    /// The highest; 32000.
+    /// The highest port. Defaults to 32000.
     pub last: Option<u16>,
 }
 
-/// The Docker engine.
+/// Docker settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct DockerArgs {
     /// `unix:///var/run/docker.sock`, or `http://host:port`.
     pub host: Option<String>,
-    /// The file with the registries' credentials; `config.json` below `$DOCKER_CONFIG`, or `~/.docker`.
+    /// The registry credentials file. Defaults to `config.json` in `$DOCKER_CONFIG` or `~/.docker`.
     pub config: Option<PathBuf>,
-    /// MiB that a container's log may take; 0: what the engine's own configuration lets it take. If absent that too, but 50
-    /// where the engine has no bound at all.
+    /// The log size limit per container in MiB, or 0 to use Docker's setting. Defaults to Docker's setting, or 50 if
+    /// Docker has no limit.
     pub log_max_mib: Option<u64>,
-    /// From so many percent of Docker's disk on nothing new starts; 85. 100: that does not matter.
+    /// The Docker disk usage, in percent, at which no new instances start. Defaults to 85; 100 disables the check.
     pub disk_max_percent: Option<u8>,
-    /// containerd's data directory, whose disk is measured too; detected if Docker uses the containerd image store.
+    /// containerd's data directory, whose disk is also monitored. Detected if Docker uses the containerd image store.
     pub containerd_root: Option<PathBuf>,
-    /// Whether the agent removes unused images that it pulled; true.
+    /// Whether the agent removes unused images that it pulled. Defaults to true.
     pub image_gc: Option<bool>,
-    /// How many hours an unused image is kept; 168. 0 disables removal by age.
+    /// How many hours an unused image is kept. Defaults to 168; 0 disables removal by age.
     pub image_max_age_hours: Option<u64>,
-    /// The disk usage at which unused images are removed regardless of age; `disk_max_percent` minus 10. 100 disables that.
+    /// The disk usage at which unused images are removed regardless of age. Defaults to `disk_max_percent` minus 10;
+    /// 100 disables this.
     pub image_gc_percent: Option<u8>,
 }
 
-/// Files that apps have fetched before they start.
+/// Settings for files that apps fetch before they start.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct FetchArgs {
-    /// Whether anything is fetched at all; no.
+    /// Whether fetching is allowed. Defaults to false.
     pub enabled: bool,
-    /// Only addresses that begin so; any.
+    /// Allowed URI prefixes. Empty allows any.
     pub uris: Vec<String>,
-    /// Directories of the node whose files may be fetched; none.
+    /// Local directories from which files may be fetched. Defaults to none.
     pub files: Vec<PathBuf>,
-    /// `public`, `private` or `any`: which addresses names may lead to; `public`.
+    /// The networks that host names may resolve to: `public` (default), `private` or `any`.
     pub reach: Option<String>,
-    /// A file with the certificates (PEM) of further CAs to trust, for `https`; none.
+    /// A PEM file with additional CAs to trust for `https`.
     pub ca_file: Option<PathBuf>,
-    /// MiB that the files of one instance may take, unpacked; 1024.
+    /// The limit on one instance's unpacked files, in MiB. Defaults to 1024.
     pub max_mib: Option<u64>,
-    /// Seconds that fetching may take; 300.
+    /// The fetch timeout in seconds. Defaults to 300.
     pub timeout_s: Option<u64>,
-    /// MiB that files kept for the next instance may take together; 2048.
+    /// The cache size in MiB. Defaults to 2048.
     pub cache_mib: Option<u64>,
 }
 
-/// What instances that ended left behind: how they ended, and their last lines.
+/// Retention of failure diagnostics: the exit details and last log lines of exited instances.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct EvidenceArgs {
-    /// Hours that it is kept; 24.
+    /// Retention in hours. Defaults to 24.
     pub keep_h: Option<u64>,
-    /// MiB that one app may have of it, and as much again of logs; 64.
+    /// The limit per app in MiB, applied separately to diagnostics and to logs. Defaults to 64.
     pub app_mib: Option<u64>,
 }
 
-/// The node's own Consul agent.
+/// Settings for the local Consul agent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ConsulArgs {
-    /// `http://127.0.0.1:8500`; without it nothing is registered.
+    /// The agent's URL, such as `http://127.0.0.1:8500`. If unset, nothing is registered.
     pub address: Option<String>,
     /// The ACL token.
     pub token: Option<String>,
-    /// A file that has the ACL token.
+    /// A file that contains the ACL token.
     pub token_file: Option<PathBuf>,
-    /// A file with the certificates (PEM) of the CAs to trust, for `https`.
+    /// A PEM file with the CAs to trust for `https`.
     pub ca_file: Option<PathBuf>,
     /// The client certificate (PEM), for a Consul agent that verifies incoming connections.
     pub cert_file: Option<PathBuf>,
     /// The private key (PEM) of `cert_file`.
     pub key_file: Option<PathBuf>,
-    /// From the moment at which Consul has let go of an instance to its stop signal, milliseconds; 250.
+    /// The delay between deregistering an instance and sending its stop signal, in milliseconds. Defaults to 250.
     pub drain_ms: Option<u64>,
 }
 
-/// What an agent was told, checked.
+/// The validated agent configuration.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// The node's name.
     pub name: NodeId,
-    /// Host name or address under which others reach the node's ports.
+    /// The host name or address at which the node's ports are reachable.
     pub address: String,
-    /// The members' link addresses, `host:port`; at least one.
+    /// The servers' RPC addresses, as `host:port`. Never empty.
     pub servers: Vec<String>,
-    /// Where the agent keeps its files; made if it is missing.
+    /// The data directory, created if missing.
     pub data_dir: PathBuf,
-    /// Attributes that constraints may name.
+    /// Attributes for use in constraints.
     pub attributes: BTreeMap<String, String>,
-    /// Directories below which apps may mount host volumes.
+    /// Directories under which apps may mount host volumes.
     pub volumes_allowed: Vec<PathBuf>,
     /// Docker volume drivers that apps may use.
     pub volume_drivers: Vec<String>,
-    /// What apps may have beside what is harmless.
+    /// The privileged options that apps may use.
     pub grants: Grants,
-    /// MiB that a container's log may take, as [`DockerArgs`] has it.
+    /// The log size limit per container in MiB; see [`DockerArgs`].
     pub log_max_mib: Option<u64>,
-    /// From so many percent of Docker's disk on nothing new starts.
+    /// The Docker disk usage, in percent, at which no new instances start.
     pub disk_max_percent: u8,
     /// containerd's data directory, if the operator set it.
     pub containerd_root: Option<PathBuf>,
     /// When unused images are removed.
     pub image_gc: ImageGcConfig,
-    /// What the machine offers.
+    /// The resources available to instances.
     pub capacity: Resources,
-    /// The host ports it offers.
+    /// The host port range.
     pub ports: PortRange,
-    /// The Docker engine: `unix:///path`, or `http://host:port`.
+    /// The Docker daemon's address: `unix:///path` or `http://host:port`.
     pub docker_host: String,
-    /// The file with the registries' credentials, if there is any.
+    /// The registry credentials file, if any.
     pub docker_config: Option<PathBuf>,
-    /// What apps may have fetched before they start.
+    /// Settings for files that apps fetch before they start.
     pub fetch: FetchConfig,
-    /// Where snapshots of apps' data are kept.
+    /// The store for app data snapshots.
     pub data: store::Config,
-    /// How much is kept of what instances that ended left behind.
+    /// Retention of failure diagnostics.
     pub evidence: EvidenceConfig,
-    /// The Consul agent, if there is one to tell.
+    /// The local Consul agent, if configured.
     pub consul: Option<ConsulConfig>,
-    /// From the moment at which Consul has let go of an instance to its stop signal.
+    /// The delay between deregistering an instance and sending its stop signal.
     pub drain: Duration,
 }
 
-/// Why a configuration cannot be used.
+/// An invalid configuration.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
-    /// A key's value cannot be used.
+    /// A key has an invalid value.
     #[error("{key}: {problem}")]
     Bad {
-        /// The key, as in the file.
+        /// The key, as written in the file.
         key: String,
-        /// What is wrong with it.
+        /// The reason.
         problem: String,
     },
 }
 
-/// What a container's log may be bounded to: less than the least says nothing of a crash, more than the most is none.
+/// Valid log size limits. A smaller log cannot explain a crash, and a larger one is effectively unlimited.
 const LOG_MIB: std::ops::RangeInclusive<u64> = 1..=1_048_576;
 
-/// Evidence is kept for an hour at least, so that somebody may see it, and for a year at most.
+/// Valid diagnostics retention: one hour to one year.
 const EVIDENCE_HOURS: std::ops::RangeInclusive<u64> = 1..=8_784;
 
-/// The evidence of one app may have so much: less is not enough for some ends in a row, more than the most is no bound.
+/// Valid diagnostics size limits per app. The minimum holds several consecutive exits.
 const EVIDENCE_MIB: std::ops::RangeInclusive<u64> = 1..=1_048_576;
 
 fn bad(key: impl Into<String>, problem: impl Into<String>) -> ConfigError {
@@ -226,14 +227,14 @@ fn bad(key: impl Into<String>, problem: impl Into<String>) -> ConfigError {
 }
 
 impl Args {
-    /// Checks what was written and fills in what was left out; looks at the machine for that.
+    /// Validates the settings and fills in defaults, some of them from the host.
     pub fn check(self) -> Result<Config, ConfigError> {
         let name = self.name.unwrap_or_else(host_name);
         if !NodeId::is_valid(&name) {
-            return Err(bad("name", format!("'{name}' is not 1 to 253 letters, digits, '-', '.' or '_'")));
+            return Err(bad("name", format!("'{name}' must be 1 to 253 letters, digits, '-', '.' or '_'")));
         }
         if self.servers.is_empty() {
-            return Err(bad("servers", "name at least one member's link address, such as \"10.0.0.1:4800\""));
+            return Err(bad("servers", "specify at least one server's RPC address, such as \"10.0.0.1:4800\""));
         }
         for server in &self.servers {
             if server.rsplit_once(':').is_none_or(|(host, port)| host.is_empty() || port.parse::<u16>().is_err()) {
@@ -241,32 +242,32 @@ impl Args {
             }
         }
         let data_dir = self.data_dir.unwrap_or_else(|| PathBuf::from("/var/lib/ekiden/agent"));
-        // Docker's engine and the store of snapshots are told of places below it, and have working directories of their own.
+        // Paths under it are passed to Docker and the snapshot store, which do not share our working directory.
         let data_dir = std::path::absolute(&data_dir)
-            .map_err(|error| bad("data_dir", format!("'{}' is no place for data: {error}", data_dir.display())))?;
+            .map_err(|error| bad("data_dir", format!("'{}' is not a valid path: {error}", data_dir.display())))?;
         let ports = PortRange::default();
         let ports =
             PortRange { first: self.ports.first.unwrap_or(ports.first), last: self.ports.last.unwrap_or(ports.last) };
         if ports.first == 0 || ports.first > ports.last {
-            return Err(bad("ports", format!("{}–{} is no range", ports.first, ports.last)));
+            return Err(bad("ports", format!("{}–{} is not a valid port range", ports.first, ports.last)));
         }
         for path in &self.volumes_allowed {
             if !path.is_absolute() || path == Path::new("/") {
-                return Err(bad("volumes_allowed", format!("'{}' is not an absolute path below /", path.display())));
+                return Err(bad("volumes_allowed", format!("'{}' must be an absolute path other than /", path.display())));
             }
         }
         let grants = self.parameters_allowed.map_or_else(Grants::default, |it| Grants(it.into_iter().collect()));
         if let Some(entry) = grants.0.iter().find(|it| !Grants::is_known(it)) {
             let known: Vec<&str> = BY_GRANT.iter().map(|(name, _)| *name).collect();
             let known = known.join(", ");
-            return Err(bad("parameters_allowed", format!("'{entry}' is none of network=host, {known}")));
+            return Err(bad("parameters_allowed", format!("'{entry}' is not one of network=host, {known}")));
         }
         let grants = if self.exec { grants.with_exec() } else { grants };
         if self.docker.log_max_mib.is_some_and(|it| it != 0 && !LOG_MIB.contains(&it)) {
             let (least, most) = (LOG_MIB.start(), LOG_MIB.end());
             return Err(bad(
                 "docker.log_max_mib",
-                format!("must be from {least} to {most}, or 0 for what Docker itself does"),
+                format!("must be from {least} to {most}, or 0 to use Docker's setting"),
             ));
         }
         if self.docker.disk_max_percent.is_some_and(|it| !(10..=100).contains(&it)) {
@@ -325,7 +326,7 @@ impl FetchArgs {
             None | Some("public") => Reach::Public,
             Some("private") => Reach::Private,
             Some("any") => Reach::Any,
-            Some(it) => return Err(bad("fetch.reach", format!("'{it}' is none of public, private and any"))),
+            Some(it) => return Err(bad("fetch.reach", format!("'{it}' must be public, private or any"))),
         };
         for uri in &self.uris {
             let known = url::Url::parse(uri).is_ok_and(|it| matches!(it.scheme(), "http" | "https"));
@@ -335,7 +336,7 @@ impl FetchArgs {
         }
         for path in &self.files {
             if !path.is_absolute() || path == Path::new("/") {
-                return Err(bad("fetch.files", format!("'{}' is not an absolute path below /", path.display())));
+                return Err(bad("fetch.files", format!("'{}' must be an absolute path other than /", path.display())));
             }
         }
         if let Some(file) = &self.ca_file {
@@ -355,12 +356,12 @@ impl FetchArgs {
     }
 }
 
-/// For how long is kept what instances that ended left behind, and how much of it.
+/// Retention limits for failure diagnostics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EvidenceConfig {
-    /// What is older goes.
+    /// The maximum age.
     pub keep: Duration,
-    /// What one app's may have, bytes; the oldest goes first.
+    /// The size limit per app in bytes. The oldest records are removed first.
     pub app_bytes: u64,
 }
 
@@ -378,10 +379,10 @@ impl EvidenceArgs {
 }
 
 impl ConsulArgs {
-    /// How it is reached, where it is.
+    /// Validates the settings. Returns `None` if no address is set.
     ///
     /// # Errors
-    /// What is wrong with which key.
+    /// Returns the invalid key and the reason.
     pub fn check(self) -> Result<Option<ConsulConfig>, ConfigError> {
         let Some(address) = self.address.filter(|it| !it.is_empty()) else { return Ok(None) };
         let address = address.trim_end_matches('/').to_owned();
@@ -389,7 +390,7 @@ impl ConsulArgs {
             return Err(bad("consul.address", format!("'{address}' is not of the form http://host:port")));
         }
         let token = match (self.token, self.token_file) {
-            (Some(_), Some(_)) => return Err(bad("consul.token", "there is a token_file too")),
+            (Some(_), Some(_)) => return Err(bad("consul.token", "cannot be set together with token_file")),
             (token, None) => token,
             (None, Some(file)) => {
                 let text = std::fs::read_to_string(&file);
@@ -416,7 +417,7 @@ fn host_name() -> String {
     read("/proc/sys/kernel/hostname").or_else(|| read("/etc/hostname")).unwrap_or_else(|| "localhost".to_owned())
 }
 
-/// The address this machine has towards a server. Nothing is sent: connecting a UDP socket only chooses a route.
+/// Returns the local address on the route to a server. Connecting a UDP socket sends nothing.
 fn own_address(server: &str) -> String {
     let towards = |to: SocketAddr| -> std::io::Result<IpAddr> {
         let any = if to.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" };
@@ -443,10 +444,10 @@ mod tests {
     }
 
     #[test]
-    fn the_documented_file_is_loaded_and_names_every_key() {
+    fn example_config_is_valid_and_lists_every_key() {
         let text = include_str!("../../../deploy/config/agent.toml");
-        args(text).check().expect("the documented values can be used");
-        // What is commented out is a key as well.
+        args(text).check().expect("the documented values are valid");
+        // Include the keys that are commented out.
         let uncommented: String =
             text.lines().map(|it| it.strip_prefix("#: ").unwrap_or(it)).collect::<Vec<_>>().join("\n");
         let all = args(&uncommented);
@@ -482,7 +483,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_left_out_comes_from_the_machine() {
+    fn defaults_come_from_the_host() {
         let config = args("servers = ['127.0.0.1:4800']").check().unwrap();
         assert_eq!((config.ports.first, config.ports.last), (31_000, 32_000));
         assert_eq!(config.address, "127.0.0.1");
@@ -490,18 +491,18 @@ mod tests {
         assert!(config.consul.is_none() && config.log_max_mib.is_none());
         assert_eq!(config.grants, Grants::default());
         let none = args("servers = ['127.0.0.1:4800']\nparameters_allowed = []").check().unwrap();
-        assert!(none.grants.0.is_empty(), "also the host network can be forbidden");
+        assert!(none.grants.0.is_empty(), "host networking can be forbidden too");
     }
 
     #[test]
-    fn a_place_for_data_may_be_said_from_where_one_is() {
+    fn accepts_relative_data_dir() {
         let config = args("servers = ['127.0.0.1:4800']\ndata_dir = 'here/agent'").check().unwrap();
         assert!(config.data_dir.is_absolute() && config.data_dir.ends_with("here/agent"));
         assert_eq!(Path::new(&config.data.store), config.data_dir.join("snapshots"));
     }
 
     #[test]
-    fn what_cannot_be_used_is_named() {
+    fn errors_name_the_invalid_key() {
         for (text, key) in [
             ("", "servers"),
             ("servers = ['localhost']", "servers"),
@@ -535,6 +536,6 @@ mod tests {
             let ConfigError::Bad { key: found, .. } = args(text).check().unwrap_err();
             assert_eq!(found, key, "{text}");
         }
-        assert!(toml::from_str::<Args>("servres = []").is_err(), "an unknown key is no key");
+        assert!(toml::from_str::<Args>("servres = []").is_err(), "unknown keys are rejected");
     }
 }

@@ -1,8 +1,8 @@
 //! The node's own Consul agent: what is registered there is made what runs and serves. `docs/consul.md` has the
 //! rules for operators; [`model::catalog`] decides, this carries out.
 //!
-//! Consul is never waited for: a wish that cannot be carried out is tried again, with growing pauses, and everything
-//! else goes on. At rest Consul is read now and then and never written.
+//! Nothing blocks on Consul: failed updates are retried with backoff. In the steady state Consul is polled but not
+//! written.
 
 use crate::metrics::Metrics;
 use agent_core::Input;
@@ -13,60 +13,60 @@ use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 
-/// From one comparison to the next while nothing changes: what others did to our entries is mended within this.
+/// The resync interval, within which outside changes to our registrations are repaired.
 const COMPARE_EVERY: Duration = Duration::from_secs(15);
 
-/// The pause after a first failure; doubles up to [`AGAIN_MAX`].
+/// The first retry delay. It doubles up to [`AGAIN_MAX`].
 const AGAIN: Duration = Duration::from_millis(250);
 
-/// The longest pause after a failure: so soon a healed Consul is noticed.
+/// The longest retry delay, which bounds how long a recovery goes unnoticed.
 const AGAIN_MAX: Duration = Duration::from_secs(5);
 
-/// After so many failed writes the rest is left for the next attempt: Consul is away.
+/// After this many failed writes, Consul is assumed to be down and the rest wait for the next attempt.
 const MAX_FAILURES: usize = 3;
 
-/// Writes in a burst, and writes a second after it (INV-C5).
+/// The burst size and sustained rate of writes, so that the agent cannot overload Consul.
 const WRITES_BURST: f64 = 100.0;
 const WRITES_PER_SECOND: f64 = 50.0;
 
-/// A failed request to Consul, for people.
+/// A failed Consul request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Error(String);
 
 impl Error {
-    /// A failure with these words.
+    /// Creates an error with this message.
     pub fn new(message: impl Into<String>) -> Self {
         Self(message.into())
     }
 }
 
-/// All that is asked of a Consul agent. The real one is [`Consul`]; tests have their own.
+/// The Consul operations that the agent uses. Implemented by [`Consul`] and by test fakes.
 pub trait Registry: Send + Sync + 'static {
-    /// Every entry of the agent, also those of others.
+    /// Lists all services of the Consul agent, including those that others registered.
     fn list(&self) -> impl Future<Output = Result<Vec<Service>, Error>> + Send;
-    /// What Consul's servers have of the agent's entries: what they name to everybody. Nothing where they do not show it.
+    /// Lists this node's services in the Consul servers' catalog. Returns `None` if the catalog is not visible.
     fn catalog(&self) -> impl Future<Output = Result<Option<Vec<Service>>, Error>> + Send;
-    /// Writes an entry, new or over an old one.
+    /// Creates or replaces a registration.
     fn register(&self, service: &Service) -> impl Future<Output = Result<(), Error>> + Send;
-    /// Deletes an entry; one that is not there is no failure.
+    /// Deletes a registration. Succeeds if it does not exist.
     fn deregister(&self, id: &str) -> impl Future<Output = Result<(), Error>> + Send;
 }
 
-/// What an agent wants registered, as of now.
+/// The desired registrations at one point in time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Order {
-    /// Counts the wishes.
+    /// Increases with each request.
     pub revision: u64,
-    /// The generation of assignments it was decided at.
+    /// The assignment generation that it is based on.
     pub generation: u64,
-    /// Whose entries these are.
+    /// The owner of the registrations.
     pub owner: Owner,
-    /// What shall be registered.
+    /// The services to register.
     pub wish: Wish,
 }
 
-/// Keeps a registry as ordered, until the orders end; says of each order when it is carried out, or that it cannot be.
+/// Keeps the registry in sync with the latest request until the channel closes. Reports each success or failure.
 pub(crate) async fn keep<R: Registry>(
     registry: R,
     mut orders: watch::Receiver<Option<Order>>,
@@ -94,16 +94,16 @@ pub(crate) async fn keep<R: Registry>(
             match reconciled {
                 Ok(true) => {
                     if failures > 0 {
-                        tracing::info!("Consul answers again");
+                        tracing::info!("Consul is available again");
                     }
                     failures = 0;
                     let _ = answers.send(Input::Published { revision: order.revision });
                 }
-                // There is a newer order: on with that.
+                // Superseded by a newer request.
                 Ok(false) => continue,
                 Err(error) => {
                     if failures == 0 {
-                        tracing::warn!(%error, "Consul cannot be told; trying again");
+                        tracing::warn!(%error, "cannot update Consul; retrying");
                     }
                     let _ = answers.send(Input::PublishFailed { reason: error.to_string() });
                     next = Instant::now() + AGAIN.saturating_mul(1 << failures.min(10)).min(AGAIN_MAX);
@@ -118,17 +118,16 @@ pub(crate) async fn keep<R: Registry>(
     }
 }
 
-/// What is registered.
 async fn look<R: Registry>(registry: &R, metrics: &Metrics) -> Result<Vec<Service>, Error> {
     let registered = registry.list().await;
     metrics.consul("list", registered.is_ok());
     registered
 }
 
-/// Makes the registry as ordered, until Consul's servers know of it; `false` if a newer order came in between.
+/// Updates the registry and verifies the result in the catalog. Returns `false` if a newer request arrived.
 ///
-/// An agent takes an entry, and says so, also while it cannot pass it on: its servers have no leader, or take the agent for
-/// another one that had its name. What they lack is written once more, for that has the agent pass it on anew.
+/// A Consul agent accepts a registration even when it cannot sync it, as when its servers have no leader or confuse it
+/// with an earlier node of the same name. Rewriting the missing entries triggers another sync.
 async fn reconcile<R: Registry>(
     registry: &R,
     registered: &[Service],
@@ -137,7 +136,7 @@ async fn reconcile<R: Registry>(
     orders: &watch::Receiver<Option<Order>>,
     metrics: &Metrics,
 ) -> Result<bool, Error> {
-    // What the agent has of whoever knew more is left alone, also where it has not passed it on.
+    // Leave entries from a newer writer alone, even if they are not in the catalog yet.
     let Order { wish, owner, generation, .. } = order;
     let is_newer = |it: &&Service| it.rev() > if it.is_of(owner) { *generation } else { wish.gone.as_of };
     let newer: BTreeSet<&str> = registered.iter().filter(is_newer).map(|it| it.id.as_str()).collect();
@@ -148,7 +147,7 @@ async fn reconcile<R: Registry>(
         }
         let known = registry.catalog().await;
         metrics.consul("catalog", known.is_ok());
-        // Who may not see it believes the agent.
+        // Without catalog access, trust the Consul agent.
         let Some(known) = known? else { return Ok(true) };
         difference = diff(wish, &known, owner, *generation);
         difference.register.retain(|it| !newer.contains(it.id.as_str()));
@@ -156,7 +155,7 @@ async fn reconcile<R: Registry>(
         if difference.is_empty() {
             return Ok(true);
         }
-        // Of an entry that it does not have an agent tells nobody that it is gone: it is given it back, to drop it once more.
+        // A Consul agent syncs a deletion only for an entry that it has, so register the entry again first.
         let forgotten = known.into_iter().filter(|it| difference.deregister.contains(&it.id));
         difference.register.extend(forgotten);
         for it in &mut difference.register {
@@ -165,19 +164,18 @@ async fn reconcile<R: Registry>(
     }
     let Difference { register, deregister } = difference;
     let (what, names) = if deregister.is_empty() {
-        ("do not know", register.iter().map(|it| it.id.as_str()).collect())
+        ("do not list", register.iter().map(|it| it.id.as_str()).collect())
     } else {
-        ("still name", deregister.iter().map(String::as_str).collect::<Vec<_>>())
+        ("still list", deregister.iter().map(String::as_str).collect::<Vec<_>>())
     };
     let (n, first) = (names.len(), names.first().copied().unwrap_or_default());
     Err(Error::new(format!(
-        "its agent took what it was told, but Consul's servers {what} {first}{}; the log of the Consul agent says why",
+        "the Consul agent accepted the update, but the Consul servers {what} {first}{}; see the Consul agent's log",
         if n > 1 { format!(" and {} more", n - 1) } else { String::new() },
     )))
 }
 
-/// Writes what differs; `false` if a newer order came in between. One entry that Consul refuses does not keep the others
-/// waiting.
+/// Applies the difference. Returns `false` if a newer request arrived. One rejected entry does not block the others.
 async fn write<R: Registry>(
     registry: &R,
     difference: &Difference,
@@ -230,10 +228,10 @@ impl Write<'_> {
     }
 }
 
-/// A bucket of writes.
+/// A token bucket that limits the write rate.
 struct Tokens {
     left: f64,
-    /// So many were taken.
+    /// Total tokens taken.
     written: u64,
     filled: Instant,
 }
@@ -243,7 +241,7 @@ impl Tokens {
         Self { left: WRITES_BURST, written: 0, filled: Instant::now() }
     }
 
-    /// Waits for the next write to be due.
+    /// Waits until the next write is allowed.
     async fn take(&mut self) {
         let now = Instant::now();
         let gained = now.duration_since(self.filled).as_secs_f64() * WRITES_PER_SECOND;
@@ -256,14 +254,14 @@ impl Tokens {
     }
 }
 
-/// A real Consul agent.
+/// A client for a real Consul agent.
 pub struct Consul(consul_agent::Client);
 
 impl Consul {
-    /// The Consul agent at an address, whether it is there or not.
+    /// Creates a client without connecting.
     ///
     /// # Errors
-    /// The CA's file cannot be used.
+    /// Fails if the CA file is unusable.
     pub fn new(config: &consul_agent::Config) -> Result<Self, Error> {
         Ok(Self(consul_agent::Client::new(config)?))
     }
@@ -276,7 +274,7 @@ impl Registry for Consul {
 
     async fn catalog(&self) -> Result<Option<Vec<Service>>, Error> {
         let node = self.0.node().await?;
-        // The node itself is there as soon as anything of it is: where it is not, the token lacks node:read.
+        // A node with any service is in the catalog, so a missing node means that the token lacks `node:read`.
         let services = self.0.services_of(&node).await?;
         Ok(services.map(|all| all.into_iter().map(|(id, it)| service(id, it)).collect()))
     }

@@ -27,7 +27,7 @@ use std::time::Duration;
 /// Snapshots that are in progress or have failed recently, by time and name.
 type Attempts = BTreeMap<(Timestamp, PathId), (DataSnapshot, DataState)>;
 
-/// The snapshots of one agent. Clones are the same.
+/// Manages an agent's data snapshots. Clones share state.
 #[derive(Clone, Debug)]
 pub(crate) struct Data {
     inner: Arc<Inner>,
@@ -45,14 +45,13 @@ struct Inner {
 }
 
 impl Data {
-    /// For what is in these directories.
     pub(crate) fn new(config: store::Config, dirs: Dirs, hands: Hands) -> Self {
         let interrupted = Mutex::new(dirs.beginnings().into_iter().collect());
         let inner = Inner { config, store: OnceLock::new(), dirs, hands, attempts: Mutex::default(), interrupted };
         Self { inner: Arc::new(inner) }
     }
 
-    /// The store; opened when it is first needed, and found as soon as it is there.
+    /// Returns the store, opening it on first use. A failed open is retried on the next call.
     fn store(&self) -> Result<&Store, String> {
         if let Some(store) = self.inner.store.get() {
             return Ok(store);
@@ -69,7 +68,7 @@ impl Data {
         self.inner.interrupted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Does something with the directories, where it may wait for their disk.
+    /// Runs blocking disk work on the blocking pool.
     async fn on_disk<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Dirs) -> Result<T, crate::dirs::Error> + Send + 'static,
@@ -78,7 +77,7 @@ impl Data {
         self.inner.hands.run(move || work(&dirs)).await.map_err(|it| it.to_string())?.map_err(|it| it.to_string())
     }
 
-    /// Does what a member asks for.
+    /// Handles a server's query.
     pub(crate) async fn answer(&self, docker: &Docker, query: DataQuery) -> Result<Vec<DataAnswer>, String> {
         match query {
             DataQuery::List => self.list().await,
@@ -107,15 +106,15 @@ impl Data {
         Ok(())
     }
 
-    /// Cleans up after an earlier process of this agent: its temporary files, paused containers and unfinished restores.
+    /// Cleans up temporary files, paused containers and unfinished restores left by an earlier agent process.
     pub(crate) fn tidy(&self, docker: Docker) -> impl Future<Output = ()> + Send + 'static {
         if let Err(error) = self.inner.dirs.forget_packed() {
-            tracing::warn!(%error, "what an earlier process was packing is left");
+            tracing::warn!(%error, "cannot remove temporary snapshot files of an earlier process");
         }
         let data = self.clone();
         async move {
             while let Err(error) = docker.thaw_all().await.and(data.stop_interrupted(&docker).await) {
-                tracing::debug!(%error, "cannot look yet whether containers stand still");
+                tracing::debug!(%error, "cannot check for paused containers yet");
                 tokio::time::sleep(Duration::from_secs(1)).await;
             }
         }

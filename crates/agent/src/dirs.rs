@@ -1,18 +1,18 @@
-//! The directories on the node that instances get: sandboxes, which go with their instance, and persistent volumes,
-//! which stay until the cluster orders otherwise.
+//! Instance directories on the node. Sandboxes are removed with their instance; persistent volumes stay until the
+//! control plane deletes them.
 //!
-//! | below the agent's directory | |
+//! | Path in the data directory | Contents |
 //! |---|---|
-//! | `volumes/<reservation>/<volume>` | the persistent volumes |
-//! | `reservations/<reservation>` | which of them were made: one that was, and is not there, is lost |
-//! | `sandboxes/<instance>/…` | each container's sandbox, and the volumes that a pod's containers share |
-//! | `cache/` | fetched files that are kept for the next instance |
-//! | `packed/` | data on their way to where snapshots are kept |
-//! | `evidence/<app>/<instance>.json` | what instances that ended left behind |
+//! | `volumes/<reservation>/<volume>` | persistent volumes |
+//! | `reservations/<reservation>` | the list of created volumes; a listed volume that is missing is lost |
+//! | `sandboxes/<instance>/…` | container sandboxes and a pod's shared volumes |
+//! | `cache/` | cached fetched files |
+//! | `packed/` | snapshots waiting for upload |
+//! | `evidence/<app>/<instance>.json` | failure diagnostics |
 //!
-//! Whoever starts the agent, and with whatever mask: directories are 0700 and files 0600, but for those of the instances.
-//! Only the innermost directories are mounted, and everybody may write to those: a container's user can be anyone. The
-//! ones above are root's alone, so that nobody else on the node comes to them (SEC-6).
+//! Regardless of umask, the agent's directories are 0700 and its files 0600. The innermost directories, which
+//! containers mount, are world-writable because a container can run as any user. Their private parents keep other users
+//! of the host out.
 
 mod beginnings;
 
@@ -29,32 +29,32 @@ const RESERVATIONS: &str = "reservations";
 const SANDBOXES: &str = "sandboxes";
 const CACHE: &str = "cache";
 
-/// In a sandbox's parent: all that is to be there before the start is there.
+/// A marker file in the instance's directory: its sandboxes are fully prepared.
 const PREPARED: &str = "prepared";
 
-/// Why an instance cannot have its directories.
+/// An error in preparing an instance's directories.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    /// A directory or file could not be used.
-    #[error("cannot use {}: {source}", path.display())]
+    /// A file system operation failed.
+    #[error("cannot access {}: {source}", path.display())]
     Io {
-        /// Which one.
+        /// The path.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: io::Error,
     },
-    /// Data that were there are not.
+    /// A volume that existed is missing.
     #[error(
-        "persistent volume '{volume}' of reservation {reservation} was on this node and is gone: {} is missing. Bring \
-         it back, or mount its disk again; or give the data up by killing the instance with wipe=true",
+        "persistent volume '{volume}' of reservation {reservation} has disappeared from this node: {} is missing. \
+         Restore it or remount its disk, or discard the data by killing the instance with wipe=true",
         path.display()
     )]
     Lost {
-        /// Its path inside.
+        /// The mount path in the container.
         volume: String,
-        /// Whose it is.
+        /// The reservation that owns it.
         reservation: InstanceId,
-        /// Where it was.
+        /// The expected host path.
         path: PathBuf,
     },
 }
@@ -66,34 +66,34 @@ pub(crate) struct Dirs {
 }
 
 impl Dirs {
-    /// Below this directory, which exists.
+    /// `root` must exist.
     pub(crate) fn new(root: &Path) -> Self {
-        // Docker's mounts are absolute.
+        // Docker requires absolute mount paths.
         Self { root: root.canonicalize().unwrap_or_else(|_| root.to_owned()) }
     }
 
-    /// Where a persistent volume is.
+    /// Returns the path of a persistent volume.
     pub(crate) fn volume(&self, reservation: InstanceId, container_path: &str) -> PathBuf {
         self.root.join(VOLUMES).join(reservation.to_string()).join(dir_name(container_path))
     }
 
-    /// Where the sandbox of an app's container is, or, by its name, of a pod's.
+    /// Returns the sandbox path of a container. `container` is empty except in pods.
     pub(crate) fn sandbox(&self, instance: InstanceId, container: &str) -> PathBuf {
         let name = if container.is_empty() { "sandbox".to_owned() } else { format!("sandbox-{}", dir_name(container)) };
         self.instance(instance).join(name)
     }
 
-    /// Where a directory is that a pod's containers share.
+    /// Returns the path of a volume that a pod's containers share.
     pub(crate) fn shared(&self, instance: InstanceId, volume: &str) -> PathBuf {
         self.instance(instance).join(format!("volume-{}", dir_name(volume)))
     }
 
-    /// Where fetched files are kept for the next instance.
+    /// Returns the directory of the fetch cache.
     pub(crate) fn cache(&self) -> PathBuf {
         self.root.join(CACHE)
     }
 
-    /// Where a file is while it is fetched.
+    /// Returns the temporary path for a download.
     pub(crate) fn download(&self, instance: InstanceId) -> PathBuf {
         self.instance(instance).join("download")
     }
@@ -106,7 +106,7 @@ impl Dirs {
         self.root.join(RESERVATIONS).join(reservation.to_string())
     }
 
-    /// Sees to it that these persistent volumes are there; an empty one is made only where there never was one.
+    /// Ensures that these persistent volumes exist. Never replaces a lost volume with an empty one.
     pub(crate) fn make_volumes(&self, reservation: InstanceId, container_paths: &[&str]) -> Result<(), Error> {
         let note = self.note(reservation);
         let noted = match fs::read_to_string(&note) {
@@ -137,55 +137,55 @@ impl Dirs {
         Ok(())
     }
 
-    /// Destroys a reservation's volumes, data and all.
+    /// Deletes a reservation's volumes and their data.
     pub(crate) fn destroy_volumes(&self, reservation: InstanceId) -> Result<(), Error> {
         let dir = self.reserved(reservation);
-        // The note goes first: what is half destroyed is not lost, it is to be destroyed further.
+        // Remove the record first, so that a half-deleted volume is not reported as lost.
         let note = self.note(reservation);
         absent_is_fine(&note, fs::remove_file(&note))?;
         absent_is_fine(&dir, fs::remove_dir_all(&dir))?;
         self.has_begun(reservation)
     }
 
-    /// Whether everything for the instance's start is there: its containers may be running.
+    /// Returns whether the sandboxes are fully prepared, in which case containers may be using them.
     pub(crate) fn is_prepared(&self, instance: InstanceId) -> bool {
         self.instance(instance).join(PREPARED).exists()
     }
 
-    /// Makes the instance's own directories anew, empty.
+    /// Recreates the instance's sandboxes, empty.
     pub(crate) fn make_sandboxes(&self, instance: InstanceId, dirs: &[PathBuf]) -> Result<(), Error> {
         self.remove_sandboxes(instance)?;
         dirs.iter().try_for_each(|it| open_dir(it))
     }
 
-    /// Everything for the instance's start is there.
+    /// Marks the sandboxes as fully prepared.
     pub(crate) fn prepared(&self, instance: InstanceId) -> Result<(), Error> {
         let path = self.instance(instance).join(PREPARED);
         let made = private().create(true).truncate(true).write(true).open(&path);
         made.map(drop).map_err(|source| Error::Io { path, source })
     }
 
-    /// The instance is gone: so are its own directories.
+    /// Removes the instance's sandboxes.
     pub(crate) fn remove_sandboxes(&self, instance: InstanceId) -> Result<(), Error> {
         let dir = self.instance(instance);
         absent_is_fine(&dir, fs::remove_dir_all(&dir))
     }
 
-    /// The instances that have directories of their own.
+    /// Returns the instances that have sandboxes.
     pub(crate) fn with_sandboxes(&self) -> Vec<InstanceId> {
         let Ok(entries) = fs::read_dir(self.root.join(SANDBOXES)) else { return Vec::new() };
         entries.filter_map(|it| it.ok()?.file_name().to_str()?.parse().ok()).collect()
     }
 }
 
-/// Opens files that, where they are made, are the agent's alone.
+/// Returns options that create files with mode 0600.
 pub(crate) fn private() -> OpenOptions {
     let mut options = File::options();
     options.mode(0o600);
     options
 }
 
-/// Makes an agent's directory, and takes it and what is the agent's in it away from everybody else.
+/// Creates the data directory and restricts it and the agent's files to their owner.
 pub(crate) fn make_private(root: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(root)?;
     restrict(root, 0o700)?;
@@ -204,13 +204,13 @@ pub(crate) fn make_private(root: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Leaves no more rights than these. What has no more is not touched: it may be another's.
+/// Clears permission bits outside `mode`. Skips the call if there are none, because another user may own the file.
 fn restrict(path: &Path, mode: u32) -> io::Result<()> {
     let before = fs::symlink_metadata(path)?.permissions().mode() & 0o7777;
     if before & !mode == 0 { Ok(()) } else { fs::set_permissions(path, Permissions::from_mode(before & mode)) }
 }
 
-/// Makes a directory that everybody may write to, below ones that are root's alone.
+/// Creates a world-writable directory under private parents.
 fn open_dir(path: &Path) -> Result<(), Error> {
     let at = |source| Error::Io { path: path.to_owned(), source };
     DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(at)?;
@@ -222,7 +222,7 @@ fn sync_dir(path: &Path) -> Result<(), Error> {
     synced.map_err(|source| Error::Io { path: path.to_owned(), source })
 }
 
-/// Writes a file whole or not at all.
+/// Writes a file atomically and durably.
 fn write_synced(path: &Path, bytes: &[u8]) -> Result<(), Error> {
     let at = |source| Error::Io { path: path.to_owned(), source };
     let dir = path.parent().unwrap_or(Path::new("."));
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn volumes_stay_until_they_are_destroyed_and_are_not_made_twice() {
+    fn volumes_persist_until_destroyed_and_are_never_recreated() {
         let temp = tempfile::tempdir().unwrap();
         let dirs = Dirs::new(temp.path());
         dirs.make_volumes(id(1), &["data", "/var/lib/db"]).unwrap();
@@ -264,16 +264,16 @@ mod tests {
         let lost = dirs.make_volumes(id(1), &["data", "/var/lib/db"]).unwrap_err();
         assert!(matches!(lost, Error::Lost { .. }), "{lost}");
         assert!(lost.to_string().contains("'data'") && lost.to_string().contains("wipe=true"), "{lost}");
-        assert!(!dirs.volume(id(1), "data").exists(), "nothing was made");
+        assert!(!dirs.volume(id(1), "data").exists(), "no empty volume was created");
 
         dirs.destroy_volumes(id(1)).unwrap();
         dirs.destroy_volumes(id(1)).unwrap();
         dirs.make_volumes(id(1), &["data"]).unwrap();
-        assert!(dirs.volume(id(1), "data").is_dir(), "after its destruction nothing is missed");
+        assert!(dirs.volume(id(1), "data").is_dir(), "a destroyed volume is not reported as lost");
     }
 
     #[test]
-    fn only_the_innermost_directories_are_open_to_everybody() {
+    fn only_innermost_directories_are_world_writable() {
         let temp = tempfile::tempdir().unwrap();
         let dirs = Dirs::new(temp.path());
         dirs.make_volumes(id(1), &["/a/b"]).unwrap();
@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_the_agent_s_is_nobody_else_s_whatever_it_was_before() {
+    fn restricts_permissions_of_existing_files() {
         let temp = tempfile::tempdir().unwrap();
         let root = temp.path().join("a/agent");
         let mode = |it: &str| fs::metadata(root.join(it)).unwrap().permissions().mode() & 0o7777;
@@ -302,7 +302,7 @@ mod tests {
         }
         assert_eq!((mode(""), mode(&files[0])), (0o700, 0o600));
         assert_eq!(mode(&format!("{SANDBOXES}/{}/{PREPARED}", id(1))), 0o600);
-        // As an earlier version, or somebody with another mask, would have left them.
+        // Permissions as left by an earlier version or a different umask.
         for dir in ["", VOLUMES, RESERVATIONS, SANDBOXES, CACHE] {
             fs::set_permissions(root.join(dir), Permissions::from_mode(0o755)).unwrap();
         }
@@ -317,11 +317,11 @@ mod tests {
             assert_eq!(mode(file), 0o600, "{file}");
         }
         let volume = dirs.volume(id(1), "data");
-        assert_eq!(fs::metadata(volume).unwrap().permissions().mode() & 0o777, 0o777, "the instance's own");
+        assert_eq!(fs::metadata(volume).unwrap().permissions().mode() & 0o777, 0o777, "instance directories stay writable");
     }
 
     #[test]
-    fn sandboxes_are_made_anew_until_they_are_complete_and_go_with_their_instance() {
+    fn recreates_incomplete_sandboxes_and_removes_them_with_instance() {
         let temp = tempfile::tempdir().unwrap();
         let dirs = Dirs::new(temp.path());
         let sandbox = dirs.sandbox(id(1), "");
@@ -338,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn a_link_in_a_volume_leads_to_nothing_that_is_destroyed() {
+    fn destroying_a_volume_does_not_follow_symlinks() {
         let temp = tempfile::tempdir().unwrap();
         let (root, outside) = (temp.path().join("agent"), temp.path().join("outside"));
         fs::create_dir_all(&root).unwrap();

@@ -32,7 +32,8 @@ impl Disks {
         Self { docker, containerd_root, directories: Vec::new(), refreshed: None }
     }
 
-    /// The usage of the fullest disk in percent, or `None` if Docker's directories are unknown or on another host.
+    /// Returns the usage of the fullest disk in percent, or `None` if Docker's directories are unknown or on another
+    /// host.
     pub(crate) async fn used_percent(&mut self) -> Option<u8> {
         if self.refreshed.is_none_or(|it| it.elapsed() > REFRESH_EVERY)
             && let Ok(about) = self.docker.about().await
@@ -60,7 +61,7 @@ impl Disks {
     }
 }
 
-/// Docker's data root, and containerd's if the images are there. The Engine API does not report the latter.
+/// Returns Docker's data root, and containerd's if it stores the images. The Engine API does not report the latter.
 fn directories(about: &About, configured: Option<&Path>, containerd_config: &str) -> Vec<PathBuf> {
     let detected = || {
         let top_level = containerd_config.lines().take_while(|it| !it.trim_start().starts_with('['));

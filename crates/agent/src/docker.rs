@@ -1,5 +1,5 @@
-//! The node's Docker engine. Every call has a deadline, and no call's failure is taken for an answer: an engine that
-//! is away or hangs says nothing about its containers (INV-D1).
+//! The client for the node's Docker daemon. Every call has a deadline, and a failed call never counts as information
+//! about a container.
 
 mod api_version;
 mod attach;
@@ -73,25 +73,25 @@ use tokio::sync::{OnceCell, Semaphore};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-/// Reads answer within milliseconds; one that takes so long is a hang.
+/// Reads take milliseconds, so this long means that the daemon hangs.
 const READ_DEADLINE: Duration = Duration::from_secs(10);
 
-/// The list shows whether the engine hangs: a false alarm costs new instances a moment, a late one costs more.
+/// Listing detects a hung daemon. A false alarm only delays new instances briefly; late detection costs more.
 const LIST_DEADLINE: Duration = Duration::from_secs(4);
 
-/// A start that takes longer is reason to ask whether the engine answers at all.
+/// A start that takes longer triggers a check that the daemon is responsive.
 const SLOW: Duration = Duration::from_secs(3);
 
 /// Writes wait for the disk and for each other.
 const WRITE_DEADLINE: Duration = Duration::from_mins(1);
 
-/// A stop may take so much longer than its grace period.
+/// How long a stop may exceed its grace period.
 const STOP_MARGIN: Duration = Duration::from_secs(20);
 
-/// More at a time do not start sooner: the engine works on about as many (measured; `docs/benchmarks.md`).
+/// Maximum concurrent starts. More are no faster (see `docs/benchmarks.md`).
 const MAX_STARTS: usize = 8;
 
-/// The Docker engine, as one agent sees it. Clones share everything.
+/// An agent's Docker client. Clones share state.
 #[derive(Clone)]
 pub(crate) struct Docker {
     inner: Arc<Inner>,
@@ -111,50 +111,50 @@ struct Inner {
     stills: freeze::Stills,
     heard: Heard,
     starts: Semaphore,
-    /// How logs are bounded where the operator has not said it.
+    /// The default log size limit.
     log_bound: OnceCell<LogBound>,
-    /// Whoever makes a network holds it.
+    /// Held while creating a network.
     networks: tokio::sync::Mutex<()>,
 }
 
-/// What [`Place`] needs besides the cluster.
+/// The node-specific parts of a [`Place`].
 #[derive(Clone, Debug)]
 pub(crate) struct PlaceOfNode {
-    /// The agent's own id, as its directory has it.
+    /// The agent ID from the data directory.
     pub(crate) agent: u64,
     /// The node's name.
     pub(crate) node: NodeId,
     /// Host name or address of the node.
     pub(crate) address: String,
-    /// Directories below which apps may mount host volumes.
+    /// Directories under which apps may mount host volumes.
     pub(crate) volumes_allowed: Vec<PathBuf>,
     /// Docker volume drivers that apps may use.
     pub(crate) volume_drivers: Vec<String>,
-    /// What apps may have beside what is harmless.
+    /// The privileged options that apps may use.
     pub(crate) grants: Grants,
-    /// MiB that a container's log may take; 0: what the engine lets it take. Absent: that, or the usual bound where the
-    /// engine has none.
+    /// The log size limit per container in MiB; 0 uses the daemon's setting. `None` does too, unless the daemon has no
+    /// limit.
     pub(crate) log_max_mib: Option<u64>,
     /// The instances' directories.
     pub(crate) dirs: Dirs,
-    /// What works on them.
+    /// Runs blocking work on those directories.
     pub(crate) hands: Hands,
     /// Fetches files into sandboxes.
     pub(crate) fetcher: Fetcher,
-    /// The file with the registries' credentials.
+    /// The registry credentials file.
     pub(crate) credentials: Option<PathBuf>,
     /// The agent's data directory.
     pub(crate) data_dir: PathBuf,
 }
 
-/// What the engine says of itself.
+/// Information about the Docker daemon.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct About {
-    /// Its version.
+    /// The daemon's version.
     pub(crate) version: String,
-    /// Containers outlive a restart of the engine.
+    /// Whether containers survive a daemon restart.
     pub(crate) live_restore: bool,
-    /// Where it keeps images and containers.
+    /// The daemon's data root.
     pub(crate) root: PathBuf,
     /// Images and container file systems are in the directory of the system's containerd, outside of `root`.
     pub(crate) has_external_image_store: bool,
@@ -176,16 +176,16 @@ impl About {
     }
 }
 
-/// Hears how a start goes on.
+/// Callbacks for the progress of a start.
 pub(crate) struct Listener {
-    /// What is being done, for people.
+    /// Receives progress messages.
     pub(crate) progress: Box<dyn Fn(String) + Send + Sync>,
-    /// The engine takes long.
+    /// Called when the daemon is slow.
     pub(crate) slow: Box<dyn Fn() + Send + Sync>,
 }
 
 impl Docker {
-    /// The engine at `host`, whether it is there or not.
+    /// Creates a client for the daemon at `host`, without connecting.
     pub(crate) fn new(host: &str, place: PlaceOfNode, metrics: Metrics) -> Self {
         let (images, inside) = (Images::new(place.credentials.clone(), &place.data_dir), Inside::new(place.agent));
         let (host, client) = (host.to_owned(), OnceLock::new());
@@ -212,13 +212,13 @@ impl Docker {
         }
     }
 
-    /// The client; made at its first use that finds the socket.
+    /// Returns the bollard client, creating it once the socket exists.
     fn client(&self) -> Result<&bollard::Docker, Error> {
         if let Some(client) = self.inner.client.get() {
             return Ok(client);
         }
         let host = self.inner.host.replacen("tcp://", "http://", 1);
-        // Deadlines are ours, by call; this one is only there so that none is forgotten.
+        // Each call has its own deadline; this timeout is only a backstop.
         let made = match host.strip_prefix("unix://") {
             Some(path) => bollard::Docker::connect_with_unix(path, 3600, bollard::API_DEFAULT_VERSION),
             None => bollard::Docker::connect_with_http(&host, 3600, bollard::API_DEFAULT_VERSION),
@@ -228,7 +228,7 @@ impl Docker {
         Ok(self.inner.client.get_or_init(|| made))
     }
 
-    /// Makes one call, within its deadline, and measures it.
+    /// Makes one call with a deadline and records its metrics.
     async fn call<'a, T, F>(
         &'a self,
         operation: &'static str,
@@ -246,7 +246,7 @@ impl Docker {
         };
         let result = match timeout(deadline, negotiated).await {
             Ok(result) => result.map_err(Error::from),
-            Err(_) => Err(Error::Away(format!("{operation} was not answered within {} s", deadline.as_secs()))),
+            Err(_) => Err(Error::Away(format!("{operation} timed out after {} s", deadline.as_secs()))),
         };
         if matches!(result, Err(Error::Away(_))) {
             self.inner.api_version.reset();
@@ -260,12 +260,12 @@ impl Docker {
         result
     }
 
-    /// What the engine says of itself.
+    /// Queries the daemon's information.
     pub(crate) async fn about(&self) -> Result<About, Error> {
         self.call("info", READ_DEADLINE, bollard::Docker::info).await.map(About::from_info)
     }
 
-    /// Every container with the label of this cluster, whichever agent made it.
+    /// Lists all containers with this cluster's label, whichever agent created them.
     pub(crate) async fn list(&self, cluster: ClusterId) -> Result<Vec<Listed>, Error> {
         let options = ListContainersOptions { all: true, filters: Some(Self::filters(cluster)), ..Default::default() };
         let containers = self.call("list", LIST_DEADLINE, |it| it.list_containers(Some(options))).await?;
@@ -292,11 +292,10 @@ impl Docker {
         HashMap::from([("label".to_owned(), vec![format!("{LABEL_CLUSTER}={cluster}")])])
     }
 
-    /// Makes an instance's containers and starts them; pulls images where that is wanted or needed. Can be called off
-    /// while it waits for an image or its turn, not once the engine was asked to do something.
+    /// Creates and starts an instance's containers, pulling images as needed. Cancellable while it waits for an image
+    /// or a start slot, but not once the daemon has been called.
     ///
-    /// The common case is two calls, create and start, and one look at the result: whether the image is there, the
-    /// create says.
+    /// The common case is create, start and inspect. A missing image is detected from the create error.
     pub(crate) async fn start(
         &self,
         cluster: ClusterId,
@@ -319,7 +318,7 @@ impl Docker {
             Ok(pieces) => pieces,
             Err(error) => return self.failed(instance, refusal(error.to_string()), "").await,
         };
-        // Held until the containers run, or are not to.
+        // Held until the containers have started or failed.
         let _bound = match self.bind(&pieces).await {
             Ok(bound) => bound,
             Err(error) => return self.failed(instance, refusal(error.to_string()), "").await,
@@ -335,7 +334,7 @@ impl Docker {
             Err(fetch::Error::CalledOff) => return Done::Abandoned,
             Err(error) => return self.failed(instance, refusal(error.to_string()), "").await,
         }
-        // Nobody writes into the sandbox from here to the start.
+        // Nothing writes to the sandbox between this check and the start.
         if let Err(error) = spec::check_fetched(assignment, &place.dirs) {
             return self.failed(instance, refusal(error.to_string()), "").await;
         }
@@ -360,7 +359,7 @@ impl Docker {
                 (listener.slow)();
                 start.await
             };
-            // The engine is free for the next while the result is looked at.
+            // Release the slot before inspecting the result.
             drop(turn);
             match started {
                 Ok(()) => return self.look(instance).await,
@@ -374,7 +373,7 @@ impl Docker {
         }
     }
 
-    /// Puts the node's directories and files that an instance is to mount where the engine is told they are.
+    /// Bind-mounts the instance's host paths at the locations that are passed to Docker.
     async fn bind(&self, pieces: &[Piece]) -> Result<Bound, VolumeError> {
         let wanted: Vec<_> = pieces.iter().flat_map(|it| it.wanted.clone()).collect();
         let Some(first) = wanted.first().map(|it| it.path.clone()) else { return Ok(Bound::default()) };
@@ -385,7 +384,7 @@ impl Docker {
         bound.unwrap_or_else(|it| Err(failed(it.to_string())))
     }
 
-    /// Sees to it that what the engine must find is there: directories and networks.
+    /// Creates the directories and networks that the containers need.
     async fn make_ready(&self, assignment: &Assignment, dirs: &Dirs) -> Result<(), Error> {
         let Some(run) = assignment.spec.as_ref().map(|it| &it.run) else { return Ok(()) };
         let paths: Vec<String> = spec::persistent(run).map(str::to_owned).collect();
@@ -423,7 +422,7 @@ impl Docker {
         result
     }
 
-    /// Makes what is not there, then starts what was not started; tells which one it failed at.
+    /// Creates missing containers, then starts those that were never started. An error includes the container's index.
     async fn create_and_start(&self, assignment: &Assignment, pieces: &[Piece]) -> Result<(), (Error, usize)> {
         let instance = assignment.instance;
         if let Some(first) = pieces.first() {
@@ -445,13 +444,13 @@ impl Docker {
         Ok(())
     }
 
-    /// Makes a container, if there is none of its name; `false` if it was started before.
+    /// Creates a container unless its name exists. Returns `false` if it was started before.
     async fn create(&self, instance: InstanceId, piece: &Piece) -> Result<bool, Error> {
         let options = CreateContainerOptions { name: Some(piece.name.clone()), ..Default::default() };
         let body = piece.body.clone();
         match self.call("create", WRITE_DEADLINE, |it| it.create_container(Some(options), body)).await {
             Ok(_) => Ok(true),
-            // Where the labels say so too, it was created before, by a start whose answer was lost (INV-F3).
+            // If the labels match, an earlier start created it and the response was lost. Never create a second one.
             Err(Error::Refused { status: 409, message }) => match self.found(&piece.name, instance).await? {
                 Some(found) => Ok(found.part.container == Container::Created),
                 None => Err(Error::Refused { status: 409, message }),
@@ -460,12 +459,12 @@ impl Docker {
         }
     }
 
-    /// A start that comes to nothing, for a reason of the agent's own; clears away what it left.
+    /// Fails a start for a reason of the agent's own, and cleans up.
     pub(crate) async fn give_up(&self, instance: InstanceId, reason: String) -> Done {
         self.failed(instance, refusal(reason), "").await
     }
 
-    /// What a failed start means; clears away what it left.
+    /// Classifies a failed start and cleans up after it.
     async fn failed(&self, instance: InstanceId, error: Error, image: &str) -> Done {
         match error {
             Error::Away(message) => Done::Unavailable { message },
@@ -501,7 +500,7 @@ impl Docker {
         }
     }
 
-    /// What happens to the instances, as the engine tells it; ends when the engine does.
+    /// Subscribes to container events. The stream ends when the daemon stops.
     pub(crate) async fn events(&self, cluster: ClusterId) -> Result<Pin<Box<dyn Stream<Item = Input> + Send>>, Error> {
         // The previous stream ended, so the daemon may have been replaced.
         self.inner.api_version.reset();
@@ -516,7 +515,7 @@ impl Docker {
     }
 }
 
-/// Fills an instance's sandboxes, once: from then on its containers may be running on them.
+/// Fetches files into an instance's sandboxes. Runs only once, because containers may be using them afterwards.
 async fn fill(
     assignment: &Assignment,
     dirs: &Dirs,
@@ -533,12 +532,12 @@ async fn fill(
     dirs.prepared(instance).map_err(fetch::Error::Dirs)
 }
 
-/// A refusal by the agent itself.
+/// Returns an error for a request that the agent itself rejects.
 fn refusal(message: String) -> Error {
     Error::Refused { status: 400, message }
 }
 
-/// What the engine says of one container of a pod.
+/// Prefixes an error with the name of the pod container.
 fn of_piece(error: Error, piece: &Piece) -> Error {
     match (error, piece.body.labels.as_ref().and_then(|it| it.get(LABEL_CONTAINER))) {
         (Error::Refused { status, message }, Some(name)) => {

@@ -1,4 +1,4 @@
-//! What a machine is, and what of it is for instances.
+//! The node's resources, reservations and profile.
 
 use super::{ConfigError, bad};
 use model::Resources;
@@ -6,32 +6,32 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// What the machine has for instances, before [`ReserveArgs`] is taken off.
+/// The node's total resources, before subtracting [`ReserveArgs`].
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ResourceArgs {
-    /// Cores; all.
+    /// CPU cores. Defaults to all.
     pub cpus: Option<f64>,
-    /// MiB of memory; all.
+    /// Memory in MiB. Defaults to all.
     pub mem: Option<u64>,
-    /// MiB of disk; what is free.
+    /// Disk in MiB. Defaults to the free space.
     pub disk: Option<u64>,
 }
 
-/// What is the machine's own: for its system, the engine, and whatever else runs there.
+/// Resources reserved for the OS, Docker and other processes on the host.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ReserveArgs {
-    /// Cores; none.
+    /// CPU cores. Defaults to 0.
     pub cpus: Option<f64>,
-    /// MiB of memory; a tenth, but at most 1 GiB. None where [`ResourceArgs`] says how much there is.
+    /// Memory in MiB. Defaults to 10%, at most 1 GiB, or to 0 if [`ResourceArgs`] sets the total.
     pub mem: Option<u64>,
-    /// MiB of disk; a tenth. None where [`ResourceArgs`] says how much there is.
+    /// Disk in MiB. Defaults to 10%, or to 0 if [`ResourceArgs`] sets the total.
     pub disk: Option<u64>,
 }
 
 impl ResourceArgs {
-    /// What is offered to instances.
+    /// Returns the resources available to instances.
     pub(super) fn check(&self, reserve: &ReserveArgs, data_dir: &Path) -> Result<Resources, ConfigError> {
         let all_cores = || std::thread::available_parallelism().map_or(1, std::num::NonZero::get) as u64 * 1000;
         let has = Resources {
@@ -47,7 +47,7 @@ impl ResourceArgs {
         };
         let left = has.minus(&own);
         if left.cpu_milli == 0 || left.memory_bytes == 0 {
-            return Err(bad("reserve", "leaves nothing of the machine for instances".to_owned()));
+            return Err(bad("reserve", "leaves no CPU or memory for instances".to_owned()));
         }
         Ok(left)
     }
@@ -57,44 +57,44 @@ fn mib(it: u64) -> u64 {
     it.saturating_mul(1 << 20)
 }
 
-/// Thousandths of a core.
+/// Validates a core count and converts it to millicores.
 fn cores(key: &'static str, said: Option<f64>, least: f64) -> Result<Option<u64>, ConfigError> {
     match said {
         Some(it) if !it.is_finite() || !(least..=4096.0).contains(&it) => {
-            Err(bad(key, format!("{it} is not from {least} to 4096")))
+            Err(bad(key, format!("{it} is outside the range {least} to 4096")))
         }
         said => Ok(said.map(|it| (it * 1000.0).round() as u64)),
     }
 }
 
-/// All attributes of a machine, with what kind it is and what it costs: constraints may name both.
+/// Adds the profile and price to the attributes, so that constraints can use them.
 pub(super) fn with_profile(
     mut attributes: BTreeMap<String, String>,
     profile: Option<String>,
     price_per_hour: Option<String>,
 ) -> Result<BTreeMap<String, String>, ConfigError> {
     if profile.as_ref().is_some_and(|it| it.trim().is_empty()) {
-        return Err(bad("profile", "is empty: leave it out, or name a kind of machine".to_owned()));
+        return Err(bad("profile", "must not be empty: omit it or specify a machine type".to_owned()));
     }
     if let Some(price) = price_per_hour.as_ref().filter(|it| !is_decimal(it)) {
-        return Err(bad("price_per_hour", format!("'{price}' is no decimal number, such as \"0.096\"")));
+        return Err(bad("price_per_hour", format!("'{price}' must be a decimal number, such as \"0.096\"")));
     }
     for (key, value) in [("profile", profile), ("price_per_hour", price_per_hour)] {
         let Some(value) = value else { continue };
         if attributes.insert(key.to_owned(), value).is_some() {
-            return Err(bad(key, "is said among the attributes too".to_owned()));
+            return Err(bad(key, "is also set in [attributes]".to_owned()));
         }
     }
     Ok(attributes)
 }
 
-/// Whether a text is a number in decimal digits, with a point or not.
+/// Returns whether `text` is a plain decimal number with an optional fraction.
 fn is_decimal(text: &str) -> bool {
     let are_digits = |it: &str| (1..=9).contains(&it.len()) && it.bytes().all(|it| it.is_ascii_digit());
     text.split_once('.').map_or_else(|| are_digits(text), |(whole, rest)| are_digits(whole) && are_digits(rest))
 }
 
-/// All memory of the machine.
+/// Returns the host's total memory in bytes.
 fn all_memory() -> u64 {
     let info = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
     let total =
@@ -102,7 +102,7 @@ fn all_memory() -> u64 {
     total.unwrap_or(1 << 20).saturating_mul(1024)
 }
 
-/// What is free where the agent keeps its files. The standard library cannot tell; `df` can.
+/// Returns the free space under `data_dir`. Uses `df`, because the standard library has no such call.
 fn free_disk(data_dir: &Path) -> u64 {
     let there = data_dir.ancestors().find(|it| it.exists()).unwrap_or(Path::new("/"));
     let output = std::process::Command::new("df").arg("-Pk").arg(there).output();
@@ -122,9 +122,9 @@ mod tests {
     }
 
     #[test]
-    fn what_is_the_machines_own_is_taken_off_what_it_has() {
+    fn subtracts_reserved_resources() {
         let has = "[resources]\ncpus = 8\nmem = 16000\ndisk = 1000\n";
-        assert_eq!(offered(has), (8_000, 16_000, 1_000), "who says how much there is is believed");
+        assert_eq!(offered(has), (8_000, 16_000, 1_000), "explicit totals have no default reservation");
         assert_eq!(offered(&format!("{has}[reserve]\ncpus = 0.5\nmem = 2000\ndisk = 100")), (7_500, 14_000, 900));
         let all = all_memory();
         assert_eq!(offered("").1, (all - (all / 10).min(1 << 30)) >> 20);
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn a_profile_and_its_price_are_attributes() {
+    fn profile_and_price_become_attributes() {
         let text = |it: &str| Some(it.to_owned());
         let rack = BTreeMap::from([("rack".to_owned(), "a".to_owned())]);
         let all = with_profile(rack, text("memory"), text("0.096")).unwrap();

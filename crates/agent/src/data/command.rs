@@ -80,7 +80,7 @@ impl Tail {
     }
 }
 
-/// Passes on the standard output of a dump command, without the end marker.
+/// Forwards the standard output of a dump command, without the end marker.
 pub(super) struct DumpOutput<W> {
     to: W,
     /// The last bytes, which may turn out to be the marker and its line feed.

@@ -1,7 +1,7 @@
-//! Where snapshots of data are kept: a directory, or a bucket of an S3-compatible service.
+//! The snapshot store: a directory or an S3-compatible bucket.
 //!
-//! A snapshot is two objects, its data and its description. The description is written last, and its name alone decides
-//! that the snapshot exists: one that cannot be read is broken, not missing.
+//! A snapshot is two objects, its data and its description. The description is written last, and the snapshot exists if
+//! the description does. An unreadable one makes the snapshot broken, not missing.
 
 use super::download;
 use agent_core::dir_name;
@@ -25,7 +25,7 @@ const DESCRIPTION: &str = "json";
 /// The number of descriptions that are read concurrently.
 const CONCURRENT_READS: usize = 16;
 
-/// A place for snapshots. Clones are the same.
+/// A snapshot store. Clones share the connection.
 #[derive(Clone, Debug)]
 pub(super) struct Store {
     objects: Arc<dyn ObjectStore>,
@@ -37,7 +37,7 @@ pub(super) struct Store {
 }
 
 impl Store {
-    /// The one that an operator named; made where it is a directory that is missing.
+    /// Opens the configured store, creating the directory if needed.
     pub(super) fn open(config: &store::Config) -> Result<Self, String> {
         let place = config.store.clone();
         let failed = |problem: String| format!("cannot open snapshot store {place}: {problem}");
@@ -61,7 +61,7 @@ impl Store {
         self.directory(name).join(format!("{taken}.{extension}"))
     }
 
-    /// Returns the snapshot that a path is the description of. Other objects in the store are not Ekiden's.
+    /// Returns the snapshot whose description is at `path`, or `None` for unrelated objects.
     fn described_by(&self, path: &Path) -> Option<(PathId, Timestamp)> {
         let mut parts = path.as_ref().rsplit('/');
         let taken = parts.next()?.strip_suffix(DESCRIPTION)?.strip_suffix('.')?.parse().ok()?;
@@ -187,7 +187,7 @@ impl Store {
 fn defect(snapshot: &DataSnapshot, size: u64) -> Option<String> {
     let (id, kept) = (snapshot.id(), snapshot.kept_bytes);
     if size != kept {
-        return Some(format!("{id} was cut short: it has {size} bytes of {kept}"));
+        return Some(format!("{id} is truncated: it has {size} of {kept} bytes"));
     }
     // Earlier releases stored empty dumps.
     (snapshot.volumes.is_empty() && snapshot.bytes == 0).then(|| format!("{id} is an empty dump"))

@@ -1,4 +1,4 @@
-//! Volumes that begin with data: they are there when all of it is.
+//! Volumes restored from a snapshot, which count as existing only once complete.
 
 use super::{Dirs, Error, RESERVATIONS, VOLUMES, absent_is_fine, sync_dir, write_synced};
 use model::{InstanceId, SnapshotName};
@@ -6,25 +6,25 @@ use std::fs::{self, DirBuilder};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
-/// Where snapshots are packed before they go into their store.
+/// The staging directory for snapshots before upload.
 const PACKED: &str = "packed";
 
-/// Ends the name of a directory that is filled, and that of a note that a command still reads its data.
+/// Extensions of a directory that is being filled, and of the marker for an unfinished restore command.
 const PART: &str = "part";
 const BEGINS: &str = "begins";
 
 impl Dirs {
-    /// Where a reservation's volumes are, each in a directory of its own.
+    /// Returns the parent directory of a reservation's volumes.
     pub(crate) fn reserved(&self, reservation: InstanceId) -> PathBuf {
         self.root.join(VOLUMES).join(reservation.to_string())
     }
 
-    /// Whether a reservation has volumes, or had.
+    /// Returns whether a reservation has, or had, volumes.
     pub(crate) fn has_volumes(&self, reservation: InstanceId) -> bool {
         self.note(reservation).exists() || self.reserved(reservation).exists()
     }
 
-    /// A file for what is packed of this one's data; what an earlier process left there is gone.
+    /// Returns the staging path for a snapshot.
     pub(crate) fn packed(&self, of: InstanceId) -> Result<PathBuf, Error> {
         let dir = self.root.join(PACKED);
         let made = DirBuilder::new().recursive(true).mode(0o700).create(&dir);
@@ -32,7 +32,7 @@ impl Dirs {
         Ok(dir.join(of.to_string()))
     }
 
-    /// Removes what an earlier process was packing.
+    /// Removes staging files left by an earlier process.
     pub(crate) fn forget_packed(&self) -> Result<(), Error> {
         let dir = self.root.join(PACKED);
         absent_is_fine(&dir, fs::remove_dir_all(&dir))
@@ -42,7 +42,7 @@ impl Dirs {
         self.reserved(reservation).with_extension(PART)
     }
 
-    /// An empty directory to be filled with a reservation's volumes.
+    /// Creates an empty staging directory for a reservation's volumes.
     pub(crate) fn new_part(&self, reservation: InstanceId) -> Result<PathBuf, Error> {
         let part = self.part(reservation);
         absent_is_fine(&part, fs::remove_dir_all(&part))?;
@@ -56,7 +56,7 @@ impl Dirs {
         let _ = fs::remove_dir_all(part);
     }
 
-    /// It is full: these directories of it are the reservation's volumes from now on.
+    /// Moves the `wanted` volumes from the staging directory into place and discards the rest.
     pub(crate) fn take_part(&self, reservation: InstanceId, part: &Path, wanted: &[String]) -> Result<(), Error> {
         let at = |source| Error::Io { path: part.to_owned(), source };
         for entry in fs::read_dir(part).map_err(at)? {
@@ -69,7 +69,7 @@ impl Dirs {
         sync_dir(&self.root.join(VOLUMES))
     }
 
-    /// A command is about to read the data of an instance's new volumes.
+    /// Records that a restore command is about to fill the instance's new volumes.
     pub(crate) fn note_beginning(
         &self,
         reservation: InstanceId,
@@ -92,7 +92,7 @@ impl Dirs {
         self.has_begun(reservation)
     }
 
-    /// It has read all.
+    /// Removes the marker of an unfinished restore.
     pub(crate) fn has_begun(&self, reservation: InstanceId) -> Result<(), Error> {
         let note = self.note(reservation).with_extension(BEGINS);
         match fs::remove_file(&note) {
@@ -102,12 +102,12 @@ impl Dirs {
         }
     }
 
-    /// Whether it has not, and does not any more: nobody knows what there is.
+    /// Returns whether a restore command was started but did not finish, leaving the data in an unknown state.
     pub(crate) fn is_beginning(&self, reservation: InstanceId) -> bool {
         self.note(reservation).with_extension(BEGINS).exists()
     }
 
-    /// The instances of which that is so.
+    /// Returns the instances with unfinished restores.
     pub(crate) fn beginnings(&self) -> Vec<InstanceId> {
         let Ok(entries) = fs::read_dir(self.root.join(RESERVATIONS)) else { return Vec::new() };
         let notes =
@@ -122,7 +122,7 @@ mod tests {
     use model::ClusterId;
 
     #[test]
-    fn volumes_are_there_when_all_of_their_data_are() {
+    fn volumes_appear_only_when_complete() {
         let temp = tempfile::tempdir().unwrap();
         let (dirs, id) = (Dirs::new(temp.path()), InstanceId::derive(ClusterId::default(), 1, 0));
         let part = dirs.new_part(id).unwrap();
@@ -132,7 +132,7 @@ mod tests {
         }
         assert!(!dirs.has_volumes(id));
         let part = dirs.new_part(id).unwrap();
-        assert_eq!(fs::read_dir(&part).unwrap().count(), 0, "what was left there is nothing");
+        assert_eq!(fs::read_dir(&part).unwrap().count(), 0, "leftovers are discarded");
         for name in ["data", "other"] {
             fs::create_dir(part.join(name)).unwrap();
         }
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn what_began_with_half_of_its_data_is_known_afterwards() {
+    fn unfinished_restore_is_remembered() {
         let temp = tempfile::tempdir().unwrap();
         let ids = [1, 2].map(|it| InstanceId::derive(ClusterId::default(), it, 0));
         let dirs = Dirs::new(temp.path());

@@ -1,4 +1,4 @@
-//! Registries' credentials, as `docker login` keeps them in its `config.json`.
+//! Registry credentials in the `config.json` format of `docker login`.
 
 use base64::Engine;
 use base64::alphabet::STANDARD;
@@ -13,7 +13,7 @@ use std::path::Path;
 /// Docker's names for its own registry, in image references and in `config.json`.
 const HUB_HOSTS: [&str; 3] = [DOCKER_HUB, "index.docker.io", "registry-1.docker.io"];
 
-/// The standard alphabet (RFC 4648 §4), padded or not: both are written.
+/// The standard alphabet (RFC 4648 §4). Padding is optional, because both forms occur.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &STANDARD,
     GeneralPurposeConfig::new()
@@ -37,8 +37,7 @@ struct Entry {
     registrytoken: Option<String>,
 }
 
-/// The credentials for an image's registry: the app's own, or those of the node's file; `None` where neither has any, or can
-/// be read.
+/// Returns the credentials for an image's registry, from the app's secret or else the node's file.
 pub(super) fn credentials(login: Option<&Clear>, file: Option<&Path>, image: &str) -> Option<DockerCredentials> {
     let own = || find(login?.expose(), &"a secret", image);
     own().or_else(|| find(&std::fs::read(file?).ok()?, &file?.display(), image))
@@ -48,15 +47,15 @@ fn find(text: &[u8], place: &dyn fmt::Display, image: &str) -> Option<DockerCred
     match serde_json::from_slice::<File>(text) {
         Ok(known) => known.find(registry_of(image)),
         Err(error) => {
-            // It may quote what it did not expect.
+            // Do not log the error itself: it may quote the credentials.
             let (line, column) = (error.line(), error.column());
-            tracing::warn!(%place, line, column, "cannot read the registries' credentials: this is no config.json of Docker's");
+            tracing::warn!(%place, line, column, "cannot read registry credentials: not a valid Docker config.json");
             None
         }
     }
 }
 
-/// A sentence to append to a registry's error if the app's secret lists the registry without credentials, otherwise nothing.
+/// Returns a hint for a registry error if the app's secret lists the registry without credentials.
 pub(super) fn advice(login: Option<&Clear>, image: &str) -> &'static str {
     let file = login.and_then(|it| serde_json::from_slice::<File>(it.expose()).ok()).unwrap_or_default();
     let registry = registry_of(image);
@@ -109,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entries_without_credentials_hide_nothing() {
+    fn empty_entries_do_not_shadow_credentials() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("config.json");
         let node = r#"{"auths": {"https://r.example": {}, "r.example": {"username": "node", "password": "x"}}}"#;
@@ -147,7 +146,7 @@ mod tests {
         assert_eq!(found("busybox"), Some((text("hub"), text("x"), None)));
         assert_eq!(found("other:5000/a"), Some((None, None, text("token"))));
         assert_eq!(found("unknown.example/a"), None);
-        assert_eq!(with(Some(&own), "other:5000/a"), Some((text("own"), text("y"), None)), "the app's own come first");
+        assert_eq!(with(Some(&own), "other:5000/a"), Some((text("own"), text("y"), None)), "the app's credentials take precedence");
         assert_eq!(with(Some(&own), "busybox"), found("busybox"));
         assert_eq!(with(Some(&Clear::new(*b"no JSON")), "busybox"), found("busybox"));
         assert_eq!(credentials(None, Some(&dir.path().join("none")), "busybox"), None);

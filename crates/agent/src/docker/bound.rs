@@ -1,11 +1,10 @@
-//! Directories and files of the node that containers mount: opened once, checked as what was opened, and handed to the
-//! engine under a name that nobody but the agent can change (SEC-8).
+//! Race-free host volume mounts: each path is opened once, checked by descriptor, and passed to Docker at a path that
+//! only the agent can change.
 //!
-//! A path that is checked and then resolved again by the engine can lead somewhere else by then: whoever may write in
-//! one allowed directory can put a symbolic link in the place of another. So the agent walks the path itself, follows
-//! no link on the way, and binds the descriptor it came to (`/proc/self/fd/N`) to a place of its own below `/run`. The
-//! engine is given that place. When the container runs, it has the mount in its own namespace, and the place is
-//! cleared away; what a crash leaves is cleared away at the next start, and by a reboot.
+//! If Docker resolved a checked path again, anyone with write access to an allowed directory could swap in a symlink
+//! first. So the agent walks the path without following symlinks, and bind-mounts the descriptor (`/proc/self/fd/N`) at
+//! a staging path under `/run`, which it gives to Docker. A running container has the mount in its own namespace, so
+//! the staging mount is then removed. Leftovers of a crash are removed at the next start or reboot.
 
 use super::volumes::{VolumeError, allowed_path, check_below};
 use model::{Clear, InstanceId};
@@ -19,48 +18,47 @@ use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-/// Below it are the places of all agents of a machine. A reboot empties it.
+/// The parent of the staging directories of all agents on the host. A reboot empties it.
 const PLACES: &str = "/run/ekiden/volumes";
 
-/// So often a path that changes while it is walked is walked again.
+/// Attempts to open a path that changes while it is walked.
 const TRIES: u32 = 16;
 
-/// One directory or file that a container is to mount, or a secret.
+/// A host path or secret that a container mounts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Wanted {
-    /// The path that the app names: on the node, and of a secret inside.
+    /// The path in the app definition: on the host for a volume, in the container for a secret.
     pub(super) path: String,
-    /// The place that the engine is given.
+    /// The staging path that is passed to Docker.
     pub(super) place: PathBuf,
-    /// What is to be in the file, where it is one with a secret.
+    /// The file's content, for a secret.
     pub(super) secret: Option<Clear>,
 }
 
-/// Where an agent's places are.
+/// An agent's staging directory.
 #[derive(Clone, Debug)]
 pub(crate) struct Places {
     root: PathBuf,
 }
 
 impl Places {
-    /// Those of the agent with this id.
     pub(crate) fn new(agent: u64) -> Self {
         Self { root: Path::new(PLACES).join(format!("{agent:016x}")) }
     }
 
-    /// The place of an instance's `n`-th volume, in a pod that of a container's.
+    /// Returns the staging path of a container's `n`-th volume. `container` is empty except in pods.
     pub(super) fn path_of(&self, instance: InstanceId, container: &str, n: usize) -> PathBuf {
         let name = if container.is_empty() { n.to_string() } else { format!("{container}-{n}") };
         self.root.join(instance.to_string()).join(name)
     }
 
-    /// The place of an instance's `n`-th secret, in a pod that of a container's. All of them have a directory of their own.
+    /// Returns the staging path of a container's `n`-th secret. Its secrets share a separate directory.
     pub(super) fn secret_of(&self, instance: InstanceId, container: &str, n: usize) -> PathBuf {
         self.root.join(instance.to_string()).join(format!("{container}.secrets")).join(n.to_string())
     }
 
-    /// Clears away what a crash has left. No container needs it: a running one has its own mount, and one that was made
-    /// and not started is started with its places made anew.
+    /// Removes mounts left by a crash. Running containers have their own mounts, and others are staged again when they
+    /// start.
     pub(crate) fn clear(&self) {
         let entries = |it: &Path| fs::read_dir(it).into_iter().flatten().filter_map(|it| Some(it.ok()?.path()));
         for instance in entries(&self.root) {
@@ -71,14 +69,14 @@ impl Places {
     }
 }
 
-/// The places of an instance that starts; they are cleared away with this.
+/// The staging mounts of a starting instance, removed on drop.
 #[derive(Debug, Default)]
 pub(super) struct Bound {
     places: Vec<PathBuf>,
 }
 
 impl Bound {
-    /// Opens each path below one of `allowed`, makes what is missing, and binds what was opened to its place.
+    /// Opens each path, which must be under one of `allowed`, creates it if missing, and mounts it at its staging path.
     pub(super) fn all(wanted: &[Wanted], allowed: &[PathBuf]) -> Result<Self, VolumeError> {
         let mut bound = Self::default();
         for Wanted { path, place, secret } in wanted {
@@ -88,7 +86,7 @@ impl Bound {
                 continue;
             }
             let opened = open(path, allowed)?;
-            // What a start that was cut short has left here leads somewhere else.
+            // An interrupted start may have left a stale mount here.
             clear(place);
             make_place(&opened, place).map_err(failed)?;
             bound.places.push(place.clone());
@@ -98,7 +96,7 @@ impl Bound {
         Ok(bound)
     }
 
-    /// Writes a secret into memory: a file system that is no disk's, and goes with the containers that have it mounted.
+    /// Writes a secret to a tmpfs, which disappears with the containers that mount it.
     fn write(&mut self, secret: &Clear, place: &Path) -> io::Result<()> {
         let dir = place.parent().unwrap_or(Path::new("/"));
         if !self.places.iter().any(|it| it == dir) {
@@ -112,7 +110,7 @@ impl Bound {
     }
 }
 
-/// Mounts an empty file system in memory; one that is never swapped out, where the kernel has that.
+/// Mounts an empty tmpfs, with `noswap` if the kernel supports it.
 fn mount_memory(dir: &Path) -> io::Result<()> {
     let flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
     let mount = |options: &CStr| mount("tmpfs", dir, "tmpfs", flags, options);
@@ -136,13 +134,13 @@ impl Drop for Bound {
 fn told(error: &io::Error) -> String {
     match error.kind() {
         io::ErrorKind::PermissionDenied => {
-            format!("{error}: the agent must be root, with the right to mount, for host volumes and files with secrets")
+            format!("{error}: host volumes and secret files require the agent to run as root with permission to mount")
         }
         _ => error.to_string(),
     }
 }
 
-/// Takes a mount from a place, and the place away. Never what is in it: only an empty directory can be removed so.
+/// Unmounts and removes a staging path. Removal is not recursive, so it cannot delete volume data.
 fn clear(place: &Path) {
     while unmount(place, UnmountFlags::DETACH | UnmountFlags::NOFOLLOW).is_ok() {}
     if fs::symlink_metadata(place).is_ok_and(|it| it.is_dir()) {
@@ -152,7 +150,7 @@ fn clear(place: &Path) {
     }
 }
 
-/// An empty directory or file to mount on.
+/// Creates an empty directory or file as the mount point.
 fn make_place(opened: &OwnedFd, place: &Path) -> io::Result<()> {
     let parent = place.parent().unwrap_or(Path::new("/"));
     DirBuilder::new().recursive(true).mode(0o700).create(parent)?;
@@ -163,7 +161,7 @@ fn make_place(opened: &OwnedFd, place: &Path) -> io::Result<()> {
     }
 }
 
-/// Opens where a path leads, if that is below one of `allowed`; makes directories where nothing is.
+/// Opens a path if it resolves to a location under one of `allowed`. Creates missing directories.
 fn open(path: &str, allowed: &[PathBuf]) -> Result<OwnedFd, VolumeError> {
     let failed = |error: Errno| {
         let problem = match error {
@@ -176,17 +174,17 @@ fn open(path: &str, allowed: &[PathBuf]) -> Result<OwnedFd, VolumeError> {
     };
     let mut last = Errno::LOOP;
     for _ in 0..TRIES {
-        // Links are followed here, and nowhere after this.
+        // This is the only place that follows symlinks.
         let (root, real) = allowed_path(path, allowed)?;
         let rest = real.strip_prefix(&root).unwrap_or(Path::new(""));
         match open_below(&root, rest) {
             Ok(opened) => {
                 let found = fs::read_link(format!("/proc/self/fd/{}", opened.as_raw_fd()));
-                // What it is called now, when it is held: whatever happens to its names from here on.
+                // Check the descriptor's real path; later renames cannot affect what it refers to.
                 check_below(&found.unwrap_or_default(), allowed)?;
                 return Ok(opened);
             }
-            // Something on the way became a link, or went away, since it was looked at.
+            // A component became a symlink or disappeared since the check.
             Err(error @ (Errno::LOOP | Errno::XDEV | Errno::AGAIN | Errno::NOENT | Errno::NOTDIR)) => last = error,
             Err(error) => return Err(failed(error)),
         }
@@ -206,7 +204,7 @@ fn open_below(root: &Path, rest: &Path) -> Result<OwnedFd, Errno> {
         Err(Errno::NOENT) => {}
         opened => return opened,
     }
-    // As Docker does with `--volume`: what is missing becomes a directory, whatever the agent's own mask is.
+    // Like Docker's `--volume`, create missing directories with mode 0755, regardless of umask.
     for part in rest {
         let part = Path::new(part);
         let made = mkdirat(&at, part, Mode::from_raw_mode(0o755));
@@ -224,7 +222,7 @@ fn open_below(root: &Path, rest: &Path) -> Result<OwnedFd, Errno> {
     Ok(at)
 }
 
-/// Whether a mount that this process makes is seen by the engine at this socket; why not, for people, if not.
+/// Checks that the Docker daemon at `host` shares this process's mount namespace.
 pub(super) async fn engine_sees_mounts(host: &str) -> Result<(), String> {
     let namespace = |pid: &str| fs::read_link(format!("/proc/{pid}/ns/mnt"));
     let engine = match host.strip_prefix("unix://") {
@@ -234,12 +232,12 @@ pub(super) async fn engine_sees_mounts(host: &str) -> Result<(), String> {
         }
         None => None,
     };
-    // An engine behind another kind of address is the machine's own, if it is here at all.
+    // For other addresses, assume that a local daemon is in the namespace of PID 1.
     let engine = engine.unwrap_or(1).to_string();
     match (namespace("self"), namespace(&engine)) {
-        (Ok(own), Ok(engine)) if own != engine => Err("the agent runs in a mount namespace of its own, such as \
-             systemd's Protect… and Private… settings make, so that Docker would not see what it mounts: install \
-             ekiden-agent-volumes.conf (in /usr/share/doc/ekiden/examples or deploy/systemd) as its first lines describe"
+        (Ok(own), Ok(engine)) if own != engine => Err("the agent runs in its own mount namespace (as with systemd's Protect* and Private* settings), so \
+                 Docker cannot see its mounts: install ekiden-agent-volumes.conf (from \
+                 /usr/share/doc/ekiden/examples or deploy/systemd) as its header describes"
             .to_owned()),
         _ => Ok(()),
     }
@@ -253,7 +251,7 @@ mod tests {
     use std::sync::atomic::{AtomicBool, Ordering};
     use std::time::{Duration, Instant};
 
-    /// A directory of the node with `data` and, elsewhere, `secret`.
+    /// A host directory with an allowed `data` and a forbidden `secret`.
     struct Node {
         dir: tempfile::TempDir,
         places: Places,
@@ -287,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_opened_is_at_its_place_until_that_is_cleared() {
+    fn mounts_opened_path_until_dropped() {
         let node = Node::new();
         let place = node.wanted("").place;
         for name in ["allowed/data", "allowed/data/file", "allowed/new/one", "allowed"] {
@@ -300,7 +298,7 @@ mod tests {
         }
         let made = fs::metadata(node.path("allowed/new/one")).unwrap();
         assert_eq!((made.mode() & 0o777, made.is_dir()), (0o755, true));
-        // What a crash has left is in nobody's way, and goes without what it shows.
+        // Leftovers of a crash do not block new mounts, and removing them keeps the data.
         std::mem::forget(node.bind("allowed/data").unwrap());
         drop(node.bind("allowed/new").unwrap());
         std::mem::forget(node.bind("allowed/data/file").unwrap());
@@ -311,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn links_are_followed_as_far_as_is_allowed() {
+    fn follows_symlinks_only_within_allowed_directories() {
         let node = Node::new();
         symlink("data", node.path("allowed/inside")).unwrap();
         symlink(node.path("secret"), node.path("allowed/out")).unwrap();
@@ -324,7 +322,7 @@ mod tests {
         assert!(!node.path("secret/new").exists());
     }
 
-    /// Somebody swaps a directory for a link to another one, as fast as possible, while it is bound.
+    /// Mounts a directory repeatedly while another thread keeps swapping it with a symlink.
     fn race(time: Duration) -> (u32, u32) {
         let node = Node::new();
         let (data, link) = (node.path("allowed/data"), node.path("allowed/link"));
@@ -345,7 +343,7 @@ mod tests {
                 for name in ["allowed/data", "allowed/data/new"] {
                     match node.bind(name) {
                         Ok(it) => {
-                            assert!(!it.places[0].join("key").exists(), "the other directory was bound");
+                            assert!(!it.places[0].join("key").exists(), "the forbidden directory was mounted");
                             bound += 1;
                         }
                         Err(_) => refused += 1,
@@ -354,12 +352,12 @@ mod tests {
             }
             over.store(true, Ordering::Relaxed);
         });
-        assert!(!node.path("secret/new").exists(), "something was made in the other directory");
+        assert!(!node.path("secret/new").exists(), "a directory was created in the forbidden directory");
         (bound, refused)
     }
 
     #[test]
-    fn a_directory_cannot_be_swapped_for_a_link_between_check_and_mount() {
+    fn symlink_swap_cannot_redirect_a_mount() {
         let seconds = std::env::var("EKIDEN_RACE_SECONDS").ok().and_then(|it| it.parse().ok()).unwrap_or(2);
         let (bound, refused) = race(Duration::from_secs(seconds));
         println!("raced for {seconds} s: bound {bound} times, refused {refused} times");

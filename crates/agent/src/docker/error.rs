@@ -1,20 +1,20 @@
-//! The engine's answers that are none, and those that say no.
+//! Docker errors, split into an unavailable daemon and rejected requests.
 
 use bollard::errors::Error as Bollard;
 use link::causes::with_causes;
 
-/// Why a call of the engine came to nothing.
+/// A failed Docker call.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Error {
-    /// It did not answer: it is away, hangs, or stumbles over itself.
+    /// The daemon is down, hung or failing internally.
     #[error("{0}")]
     Away(String),
-    /// It answered no.
+    /// The daemon rejected the request.
     #[error("{message}")]
     Refused {
         /// The HTTP status.
         status: u16,
-        /// Its words.
+        /// The daemon's message.
         message: String,
     },
 }
@@ -26,13 +26,13 @@ impl From<Bollard> for Error {
                 Self::Refused { status: status_code, message }
             }
             Bollard::DockerStreamError { error } => Self::Refused { status: 500, message: error },
-            Bollard::RequestTimeoutError => Self::Away("it does not answer in time".to_owned()),
+            Bollard::RequestTimeoutError => Self::Away("the request timed out".to_owned()),
             error => Self::Away(with_causes(&error)),
         }
     }
 }
 
-/// Whether the engine speaks of its own trouble rather than of what was asked.
+/// Returns whether an error is about the daemon's own health rather than the request.
 fn is_stumble(status: u16, message: &str) -> bool {
     let signs = ["shutting down", "transport is closing", "connection refused", "containerd.sock", "context deadline"];
     // The daemon was replaced by one that does not support the negotiated API version.
@@ -40,7 +40,7 @@ fn is_stumble(status: u16, message: &str) -> bool {
     is_outdated || status == 503 || (status >= 500 && signs.iter().any(|it| message.contains(it)))
 }
 
-/// Docker's words, and before them what they mean where they hide it.
+/// Rewrites obscure Docker errors so that they name the cause.
 pub(super) fn explained(status: u16, message: String, image: &str) -> String {
     let taken = ["port is already allocated", "address already in use"];
     if status == 404 && is_missing_image(&message) {
@@ -50,15 +50,15 @@ pub(super) fn explained(status: u16, message: String, image: &str) -> String {
         format!("a host port is taken by another process of this node: {detail}")
     } else if let Some(name) = taken_name(&message) {
         format!(
-            "its container cannot be called '{name}' (Docker parameter 'name'): another container of this node has that \
-             name, and names are not changed in silence"
+            "cannot name the container '{name}' (Docker parameter 'name'): another container on this node has that \
+             name"
         )
     } else {
         message
     }
 }
 
-/// The name that another container has.
+/// Extracts the container name from a name conflict error.
 fn taken_name(message: &str) -> Option<&str> {
     let (before, after) = message.split_once("is already in use by container")?;
     let name = before.split('"').nth(1).filter(|_| after.contains("rename"))?;
@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_an_answer_about_what_was_asked_is_a_refusal() {
+    fn daemon_failures_are_not_rejections() {
         let answer =
             |status_code, message: &str| Bollard::DockerResponseServerError { status_code, message: message.into() };
         for (error, refused) in [
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn words_say_what_they_mean() {
+    fn explains_obscure_docker_errors() {
         let port = "driver failed programming external connectivity on endpoint a (b): Bind for 0.0.0.0:80 failed: \
                     port is already allocated";
         for (status, message, expect) in [
@@ -106,8 +106,8 @@ mod tests {
                 409,
                 "Conflict. The container name \"/web\" is already in use by container \"0a1b\". You have to remove (or \
                  rename) that container to be able to reuse that name.",
-                "its container cannot be called 'web' (Docker parameter 'name'): another container of this node has that \
-                 name, and names are not changed in silence",
+                "cannot name the container 'web' (Docker parameter 'name'): another container on this node has that \
+                 name",
             ),
             (400, "invalid mount", "invalid mount"),
         ] {

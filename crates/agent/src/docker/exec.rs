@@ -1,4 +1,4 @@
-//! A command inside of a container that somebody talks to.
+//! Interactive commands in containers.
 
 use super::inside::UNREAPED;
 use super::output::forward;
@@ -11,23 +11,23 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
-/// The engine closes the output of a command before it knows its exit code, some milliseconds.
+/// Docker closes a command's output a few milliseconds before it has the exit code.
 const CODE_WITHIN: Duration = Duration::from_secs(2);
 
-/// Terminals that are like this are understood by all programs, and by the web UI.
+/// A terminal type that all programs and the web UI support.
 const TERM: &str = "TERM=xterm-256color";
 
-/// What Ctrl-D types: to who reads a terminal, that nothing more comes.
+/// Ctrl-D, which signals end of input on a terminal.
 const END_OF_INPUT: u8 = 4;
 
 impl Docker {
-    /// Whether the operator lets users run commands inside of containers.
+    /// Returns whether the operator allows commands in containers.
     pub(crate) fn allows_exec(&self) -> bool {
         self.inner.place.grants.allow_exec()
     }
 
-    /// Runs a command inside of a container until it ends, or until nobody talks to it any more; then it is ended, with all
-    /// that came of it. Returns its exit code; none where nobody waited for it.
+    /// Runs a command in a container until it exits or the client disconnects, then kills any remaining processes.
+    /// Returns the exit code, or `None` if the client disconnected.
     pub(crate) async fn exec(
         &self,
         query: &ExecQuery,
@@ -36,10 +36,10 @@ impl Docker {
     ) -> Result<Option<i64>, Error> {
         let instance = query.instance;
         if !is_container_name(&query.container) {
-            return Err(Error::Refused { status: 404, message: "there is no container of this name".to_owned() });
+            return Err(Error::Refused { status: 404, message: "no container has this name".to_owned() });
         }
         if self.inner.inside.has_no_room(instance) {
-            let message = format!("too many processes of earlier commands are left in it; {UNREAPED}");
+            let message = format!("too many zombie processes remain from earlier commands; {UNREAPED}");
             return Err(Error::Refused { status: 409, message });
         }
         let marked = self.inner.inside.mark();
@@ -67,12 +67,12 @@ impl Docker {
         let hear = async {
             while let Some(word) = said.recv().await {
                 match word {
-                    // A program may stop to read, and go on.
+                    // The command may stop reading and keep running.
                     ToExec::Input(bytes) => {
                         let _ = input.write_all(&bytes).await;
                         let _ = input.flush().await;
                     }
-                    // A terminal that is hung up ends what runs in it; nobody is there to read the rest.
+                    // Closing a terminal would kill the command and lose its remaining output.
                     ToExec::InputEnds if tty => {
                         let _ = input.write_all(&[END_OF_INPUT]).await;
                         let _ = input.flush().await;
@@ -89,7 +89,7 @@ impl Docker {
         let forwarded = tokio::select! {
             forwarded = forward(output, tell, is_running) => Some(forwarded),
             () = hear => None,
-            // Also while it takes no input, and what is there for it waits.
+            // Notice a disconnect even while a write to stdin is blocked.
             () = tell.closed() => None,
         };
         let (code, pid) = self.end_of_exec(&exec, matches!(forwarded, Some(Ok(())))).await;
@@ -100,13 +100,13 @@ impl Docker {
         }
     }
 
-    /// What cannot be resized goes on as it is.
+    /// Resizes the terminal, ignoring errors.
     async fn resize(&self, exec: &str, TerminalSize { width, height }: TerminalSize) {
         let size = ResizeExecOptions { width, height };
         let _ = self.call("exec", READ_DEADLINE, |it| it.resize_exec(exec, size)).await;
     }
 
-    /// The exit code of what has ended, and the number of its first process.
+    /// Returns the exit code, if the command has exited, and its PID.
     async fn end_of_exec(&self, exec: &str, has_ended: bool) -> (Option<i64>, Option<i32>) {
         let deadline = Instant::now() + CODE_WITHIN;
         loop {

@@ -1,4 +1,4 @@
-//! Containers that stand still for a moment, while their data are read.
+//! Pauses containers while their volumes are read.
 
 use super::{Docker, Error, LABEL_AGENT, LIST_DEADLINE, WRITE_DEADLINE};
 use bollard::query_parameters::ListContainersOptions;
@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::time::Instant;
 
-/// Which instances stand still, or did: since when they go on.
+/// Paused instances (`None`) and recently resumed ones, with the time of resumption.
 #[derive(Debug, Default)]
 pub(super) struct Stills(Mutex<BTreeMap<InstanceId, Option<Instant>>>);
 
 impl Stills {
-    /// An instance stands still from now on. Those that go on since long are of no interest any more.
+    /// Records a pause, and prunes instances that resumed long ago.
     fn begin(&self, instance: InstanceId) {
         let mut stills = self.lock();
         stills.retain(|_, it| it.is_none_or(|it| it.elapsed() < WRITE_DEADLINE));
@@ -25,7 +25,7 @@ impl Stills {
     }
 }
 
-/// An instance that stands still until this is told to end.
+/// A paused container. It stays paused until it is explicitly resumed.
 #[must_use]
 pub(crate) struct Still<'a> {
     docker: &'a Docker,
@@ -34,11 +34,11 @@ pub(crate) struct Still<'a> {
 }
 
 impl Still<'_> {
-    /// It goes on.
+    /// Resumes the container, retrying until that succeeds.
     pub(crate) async fn end(self) {
         let Self { docker, instance, name } = self;
         while let Err(error) = docker.thaw(&name).await {
-            tracing::warn!(%instance, %error, "cannot have a container go on; trying again");
+            tracing::warn!(%instance, %error, "cannot unpause container; retrying");
             tokio::time::sleep(std::time::Duration::from_millis(200)).await;
         }
         docker.inner.stills.lock().insert(instance, Some(Instant::now()));
@@ -46,27 +46,27 @@ impl Still<'_> {
 }
 
 impl Docker {
-    /// Has the container of an app stand still.
+    /// Pauses an app's container.
     pub(crate) async fn freeze(&self, instance: InstanceId) -> Result<Still<'_>, Error> {
-        let unknown = || Error::Refused { status: 404, message: "its container is not there".to_owned() };
+        let unknown = || Error::Refused { status: 404, message: "its container does not exist".to_owned() };
         let name = self.name_of(instance, "").await.ok_or_else(unknown)?;
         self.inner.stills.begin(instance);
         let frozen = self.call("pause", WRITE_DEADLINE, |it| it.pause_container(&name)).await;
         let still = Still { docker: self, instance, name };
         if let Err(error) = frozen {
-            // The engine may have done it all the same.
+            // The daemon may have paused it despite the error.
             still.end().await;
             return Err(error);
         }
         Ok(still)
     }
 
-    /// Whether what was asked of an instance since `begun` says nothing, because it stood still meanwhile.
+    /// Returns whether an instance was paused at any time since `begun`, which invalidates a check result.
     pub(crate) fn stood_still(&self, instance: InstanceId, begun: Instant) -> bool {
         self.inner.stills.lock().get(&instance).is_some_and(|it| it.is_none_or(|it| it >= begun))
     }
 
-    /// Has all containers go on that an earlier process of this agent had stand still.
+    /// Unpauses all containers that an earlier process of this agent left paused.
     pub(crate) async fn thaw_all(&self) -> Result<(), Error> {
         let of_ours = format!("{LABEL_AGENT}={}", agent_text(self.inner.place.agent));
         let filters =
@@ -82,7 +82,7 @@ impl Docker {
 
     async fn thaw(&self, name: &str) -> Result<(), Error> {
         match self.call("unpause", WRITE_DEADLINE, |it| it.unpause_container(name)).await {
-            // It is gone, or goes on already.
+            // It is gone or already running.
             Ok(()) | Err(Error::Refused { .. }) => Ok(()),
             Err(error) => Err(error),
         }

@@ -1,8 +1,8 @@
-//! What the engine's events tell: that a container has ended, and why.
+//! Interprets Docker events: which container exited, and why.
 //!
-//! The engine hears of a container's end and of its want of memory by two ways, and on a busy machine of the end first
-//! now and then. It says `OOMKilled: false` for good then, and only the late event tells the truth. So where a container
-//! was killed and nobody is known to have done it, the reason is waited for.
+//! Docker learns of exits and OOM kills separately, and on a busy host the exit sometimes comes first. It then reports
+//! `OOMKilled: false` permanently, and only the late event has the real cause. So when a container is killed for no
+//! known reason, the agent briefly waits for that event.
 
 use super::seen::role;
 use super::spec::LABEL_INSTANCE;
@@ -13,33 +13,33 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-/// The events that are listened to.
+/// The event types to subscribe to.
 pub(super) const EVENTS: [&str; 4] = ["die", "destroy", "oom", "kill"];
 
-/// The exit code of a process that `SIGKILL` has ended.
+/// The exit code of a process killed by `SIGKILL`.
 const KILLED: i64 = 137;
 
-/// So long a reason is waited for. It was seen to come a tenth of a second late.
+/// How long to wait for a late OOM event. Delays of 100 ms have been observed.
 const LATE_MAX: Duration = Duration::from_millis(500);
 
 /// Why a container's processes were killed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Reason {
-    /// The kernel had no more memory for them.
+    /// The kernel's OOM killer.
     Memory,
-    /// The engine was asked to, or it has not told in time.
+    /// A kill request to Docker, or no event arrived in time.
     Other,
 }
 
-/// What the engine's events told so far, by the containers' ids. No container is started twice.
+/// Kill reasons by container ID. A container is never started twice.
 #[derive(Debug, Default)]
 pub(super) struct Heard {
     reasons: watch::Sender<HashMap<String, Reason>>,
 }
 
 impl Heard {
-    /// What an event means to the agent. The end of an app's container is told whole where all is known of it; whatever
-    /// else happens to a container is a reason to look, as is the end of one among a pod's.
+    /// Converts an event to an input for the agent. A fully explained exit of an app's container is reported directly.
+    /// Other events, including exits in pods, trigger an inspection.
     pub(super) fn means(&self, event: EventMessage) -> Option<Input> {
         let actor = event.actor?;
         let (id, attributes) = (actor.id.unwrap_or_default(), actor.attributes?);
@@ -70,25 +70,25 @@ impl Heard {
         }
     }
 
-    /// Adds to what a look has shown of a container's end what the events tell of it, within [`LATE_MAX`].
+    /// Sets the OOM flag of an inspected exit from events, waiting up to [`LATE_MAX`].
     pub(super) async fn complete(&self, id: &str, exit: &mut Exit) {
         if exit.code != Some(KILLED) || exit.out_of_memory {
             return;
         }
         let mut reasons = self.reasons.subscribe();
         if timeout(LATE_MAX, reasons.wait_for(|it| it.contains_key(id))).await.is_err() {
-            // The next look does not wait again.
+            // Do not wait again on the next inspection.
             self.rest_with(id.to_owned());
         }
         exit.out_of_memory = reasons.borrow().get(id) == Some(&Reason::Memory);
     }
 
-    /// Forgets all: which containers were removed while nobody listened is not told.
+    /// Clears all reasons, because removals during a disconnect are never reported.
     pub(super) fn begin_anew(&self) {
         self.reasons.send_modify(HashMap::clear);
     }
 
-    /// No further reason is waited for.
+    /// Records that no further reason is expected.
     fn rest_with(&self, id: String) {
         self.reasons.send_modify(|it| _ = it.entry(id).or_insert(Reason::Other));
     }
@@ -120,14 +120,14 @@ mod tests {
     }
 
     #[test]
-    fn an_end_is_told_with_its_code_and_whether_memory_was_wanting() {
+    fn reports_exit_code_and_oom() {
         let died = |code, out_of_memory| Some(Input::Died { instance: instance(), exit: exit(code, out_of_memory) });
         let heard = Heard::default();
         assert_eq!(heard.means(event("a", "die", &[("exitCode", "3")])), died(3, false));
-        assert_eq!(heard.means(event("b", "oom", &[])), None, "the end follows");
+        assert_eq!(heard.means(event("b", "oom", &[])), None, "the exit event follows");
         assert_eq!(heard.means(event("b", "die", &[("exitCode", "137")])), died(137, true));
         assert_eq!(heard.means(event("c", "kill", &[("signal", "9")])), None);
-        assert_eq!(heard.means(event("c", "die", &[("exitCode", "137")])), died(137, false), "it is told of one end");
+        assert_eq!(heard.means(event("c", "die", &[("exitCode", "137")])), died(137, false), "the OOM event applies to one container only");
         for id in ["a", "b", "c"] {
             heard.means(event(id, "destroy", &[]));
         }
@@ -135,13 +135,13 @@ mod tests {
     }
 
     #[test]
-    fn whatever_else_happens_is_a_reason_to_look() {
+    fn other_events_trigger_inspection() {
         let hint = Some(Input::Hint { instance: instance() });
         let heard = Heard::default();
         assert_eq!(heard.means(event("a", "destroy", &[])), hint);
-        assert_eq!(heard.means(event("a", "die", &[])), hint, "it does not say how");
+        assert_eq!(heard.means(event("a", "die", &[])), hint, "the exit code is missing");
         assert_eq!(heard.means(event("a", "kill", &[("signal", "15")])), None);
-        assert_eq!(heard.means(event("a", "die", &[("exitCode", "137")])), hint, "it does not say why");
+        assert_eq!(heard.means(event("a", "die", &[("exitCode", "137")])), hint, "the kill reason is unknown");
         for pods in [(LABEL_CONTAINER, "log"), (LABEL_POD, "web,log")] {
             assert_eq!(heard.means(event("b", "die", &[pods, ("exitCode", "3")])), hint, "{pods:?}");
         }
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_want_of_memory_that_is_told_after_the_end_is_waited_for() {
+    async fn waits_for_oom_event_after_exit() {
         let (heard, mut seen) = (Heard::default(), exit(137, false));
         let late = async {
             tokio::time::sleep(Duration::from_millis(100)).await;
@@ -161,11 +161,11 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_reason_that_never_comes_is_waited_for_once() {
+    async fn waits_only_once_for_a_missing_event() {
         let (heard, mut seen) = (Heard::default(), exit(137, false));
         heard.complete("a", &mut seen).await;
         assert_eq!(heard.complete("a", &mut seen).now_or_never(), Some(()));
         assert_eq!(seen, exit(137, false));
-        assert_eq!(heard.complete("b", &mut exit(3, false)).now_or_never(), Some(()), "nobody has killed that one");
+        assert_eq!(heard.complete("b", &mut exit(3, false)).now_or_never(), Some(()), "this container was not killed");
     }
 }

@@ -7,7 +7,7 @@ use model::Timestamp;
 use std::collections::BTreeSet;
 
 impl Docker {
-    /// The pulled images that are still on the node. Those that a container uses, whoever created it, count as used `now`.
+    /// Returns the pulled images that are still on the node. An image that any container uses counts as used `now`.
     pub(crate) async fn pulled_images(&self, now: Timestamp) -> Result<Vec<NodeImage>, Error> {
         let ledger = &self.inner.images.ledger;
         // Read first, so that an image pulled during the listing is not mistaken for one that is gone.

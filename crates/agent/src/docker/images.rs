@@ -1,4 +1,4 @@
-//! Pulling images: each one once at a time, however many instances wait for it.
+//! Pulls images. Concurrent requests for the same image share one pull.
 
 use super::ledger::Ledger;
 use super::{Error, WRITE_DEADLINE, auth};
@@ -13,10 +13,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// A pull that makes no progress for so long has failed: a registry that drips holds nobody up for ever (INV-D5).
+/// A pull fails after this long without progress, so that a stalled registry cannot block instances forever.
 const IDLE_DEADLINE: Duration = Duration::from_mins(2);
 
-/// No pull takes longer.
+/// The overall time limit of a pull.
 const DEADLINE: Duration = Duration::from_mins(30);
 
 type Pull = Shared<BoxFuture<'static, Result<(), Error>>>;
@@ -24,7 +24,7 @@ type Pull = Shared<BoxFuture<'static, Result<(), Error>>>;
 /// An image's name and the serialized credentials. A pull with other credentials may have another result.
 type PullKey = (String, String);
 
-/// The pulls under way.
+/// The pulls in progress.
 pub(super) struct Images {
     credentials: Option<PathBuf>,
     under_way: Arc<Mutex<HashMap<PullKey, Pull>>>,
@@ -32,12 +32,12 @@ pub(super) struct Images {
 }
 
 impl Images {
-    /// With this file of credentials, and the record of pulled images in `data_dir`.
+    /// Uses the `credentials` file, and loads the record of pulled images from `data_dir`.
     pub(super) fn new(credentials: Option<PathBuf>, data_dir: &Path) -> Self {
         Self { credentials, under_way: Arc::default(), ledger: Ledger::load(data_dir) }
     }
 
-    /// Pulls an image, or joins the pull under way. Goes on to its end even if nobody waits any more.
+    /// Pulls an image, or joins a pull in progress. The pull continues even if all callers cancel.
     pub(super) async fn pull(&self, client: bollard::Docker, image: &str, login: Option<&Clear>) -> Result<(), Error> {
         let credentials = auth::credentials(login, self.credentials.as_deref(), image);
         let key = (image.to_owned(), serde_json::json!(credentials).to_string());
@@ -60,7 +60,7 @@ impl Images {
             under_way.lock().unwrap_or_else(PoisonError::into_inner).remove(&key);
             result.unwrap_or_else(|_| Err(too_slow(&key.0, DEADLINE)))
         });
-        let joined = async { task.await.unwrap_or_else(|_| Err(Error::Away("the pull broke off".to_owned()))) };
+        let joined = async { task.await.unwrap_or_else(|_| Err(Error::Away("the pull was aborted".to_owned()))) };
         joined.boxed().shared()
     }
 }
@@ -84,7 +84,7 @@ async fn fetch_and_record(
 }
 
 async fn fetch(client: &bollard::Docker, credentials: Option<DockerCredentials>, image: &str) -> Result<(), Error> {
-    // Without a tag Docker would pull every tag there is.
+    // Without a tag, Docker would pull all tags.
     let has_tag = image.contains('@') || image.rsplit('/').next().is_some_and(|it| it.contains(':'));
     let tag = (!has_tag).then(|| "latest".to_owned());
     let options = CreateImageOptions { from_image: Some(image.to_owned()), tag, ..CreateImageOptions::default() };
@@ -99,8 +99,8 @@ async fn fetch(client: &bollard::Docker, credentials: Option<DockerCredentials>,
     }
 }
 
-/// What a failed pull means. Where the engine answered at all it speaks of the registry: `connection refused` and
-/// `context deadline exceeded` are that one's then, and a reason to tell.
+/// Classifies a failed pull. If the daemon responded, errors such as `connection refused` and `context deadline
+/// exceeded` are about the registry and must be reported.
 fn refusal(error: bollard::errors::Error, image: &str) -> Error {
     let answered = match error {
         bollard::errors::Error::DockerResponseServerError { status_code, message }
@@ -123,8 +123,8 @@ fn too_slow(image: &str, deadline: Duration) -> Error {
     Error::Refused { status: 504, message }
 }
 
-/// Docker reads the credentials as URL-safe base64; bollard 0.21 sends the standard form, and passwords with some
-/// characters were dropped in silence.
+/// Converts the credentials to the URL-safe base64 that Docker expects. bollard 0.21 sends standard base64, which makes
+/// Docker silently drop some passwords.
 pub(super) fn url_safe_auth(mut request: bollard::BollardRequest) -> bollard::BollardRequest {
     const HEADER: &str = "x-registry-auth";
     if let Some(value) = request.headers().get(HEADER).and_then(|it| it.to_str().ok())
@@ -140,14 +140,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn credentials_travel_in_the_alphabet_that_docker_reads() {
+    fn credentials_use_url_safe_base64() {
         let body = bollard::body_full(bytes::Bytes::new());
         let request = hyper::Request::builder().header("X-Registry-Auth", "a+b/c==").body(body).unwrap();
         assert_eq!(url_safe_auth(request).headers()["x-registry-auth"], "a-b_c==");
     }
 
     #[test]
-    fn a_registry_that_is_away_is_a_reason_and_an_engine_that_is_away_is_none() {
+    fn distinguishes_registry_outage_from_daemon_outage() {
         let answer = |status_code, message: &str| {
             let message = message.to_owned();
             refusal(bollard::errors::Error::DockerResponseServerError { status_code, message }, "r:9/a:1")

@@ -1,5 +1,4 @@
-//! Commands that run inside of a container by the agent's wish, such as a COMMAND check: none is left behind, whatever
-//! becomes of it.
+//! Runs commands such as COMMAND health checks in containers, and ensures that none of their processes are left behind.
 
 use super::names::member_name;
 use super::{Docker, Error, READ_DEADLINE};
@@ -13,27 +12,26 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// So much of what a command writes is kept, bytes: the engine's own words are among it.
+/// Bytes of a command's output to keep. Docker's own errors arrive there too.
 const MAX_OUTPUT: usize = 500;
 
-/// So many processes that have ended may stay in the kernel's list for one instance, because the first process of its
-/// container waits for no children. They count for the most processes that it may have; from here on no more commands
-/// are run in it.
+/// Maximum zombie processes per instance, which accumulate if the container's PID 1 does not reap children. They count
+/// toward its process limit, so no more commands run beyond this.
 const UNREAPED_MAX: usize = 256;
 
-/// What is said of them.
-pub(super) const UNREAPED: &str = "the container's first process waits for no children, so that what a command leaves behind stays \
-                        in the list of processes: give the app the Docker parameter 'init' with the value 'true'";
+/// The hint about zombie processes.
+pub(super) const UNREAPED: &str = "the container's PID 1 does not reap child processes, so commands leave zombies behind: set the app's Docker \
+         parameter 'init' to 'true'";
 
-/// What an earlier agent of this directory, or an engine that answered too late, left running is looked for so often.
+/// How often to look for processes left by an earlier agent process or by a late Docker response.
 const TIDY_EVERY: Duration = Duration::from_secs(30);
 
-/// The marks of what runs inside of containers now.
+/// Tracks running commands by a tag in their environment.
 #[derive(Debug)]
 pub(super) struct Inside {
-    /// Begins each mark: this agent's, whichever of its processes gave it.
+    /// The prefix of all tags from this agent, across restarts.
     agent: String,
-    /// Begins the marks of this process.
+    /// The prefix of the tags from this process.
     process: String,
     under_way: Mutex<UnderWay>,
 }
@@ -42,15 +40,14 @@ pub(super) struct Inside {
 struct UnderWay {
     given: u64,
     marks: BTreeSet<String>,
-    /// What exceeded its time and cannot be ended from here, by instance, container and command line: the engine's
-    /// name for it.
+    /// Exec IDs of timed-out commands that the agent cannot kill, by instance, container and command line.
     left: BTreeMap<(InstanceId, String, String), String>,
-    /// What has ended inside of an instance and stays in the kernel's list.
+    /// Zombie processes by instance.
     unreaped: BTreeMap<InstanceId, BTreeSet<processes::Name>>,
 }
 
 impl UnderWay {
-    /// Takes note of what stays; of what has gone meanwhile nothing is kept.
+    /// Records new zombies and prunes those that were reaped.
     fn stays(&mut self, instance: InstanceId, unreaped: BTreeSet<processes::Name>) {
         self.unreaped.entry(instance).or_default().extend(unreaped);
         self.unreaped.retain(|_, it| {
@@ -60,7 +57,7 @@ impl UnderWay {
     }
 }
 
-/// A mark that is under way as long as this lives.
+/// A tag that stays active until this guard is dropped.
 pub(super) struct Marked<'a> {
     inside: &'a Inside,
     pub(super) mark: String,
@@ -73,7 +70,6 @@ impl Drop for Marked<'_> {
 }
 
 impl Inside {
-    /// For the agent with this id, in this process.
     pub(super) fn new(agent: u64) -> Self {
         let began = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos();
         let agent = format!("{agent:016x}-");
@@ -88,7 +84,7 @@ impl Inside {
         Marked { inside: self, mark }
     }
 
-    /// Whether so much of an instance's stays in the kernel's list that no more may be run.
+    /// Returns whether an instance has too many zombies to run another command.
     pub(super) fn has_no_room(&self, instance: InstanceId) -> bool {
         let mut under_way = self.lock();
         if under_way.unreaped.get(&instance).is_none_or(|it| it.len() < UNREAPED_MAX) {
@@ -104,8 +100,8 @@ impl Inside {
 }
 
 impl Docker {
-    /// Runs a command line in a container; its exit code is the outcome. What the engine itself fails at says
-    /// nothing about the instance. When this comes back, the command is gone with all that came of it.
+    /// Runs a shell command in a container and maps its exit code to a check outcome. Docker's own failures do not
+    /// count against the instance. Kills all of the command's processes before returning.
     pub(crate) async fn run_inside(
         &self,
         instance: InstanceId,
@@ -118,14 +114,14 @@ impl Docker {
         if let Some(exec) = left {
             let before = self.call("exec", READ_DEADLINE, |it| it.inspect_exec(&exec)).await;
             if before.is_ok_and(|it| it.running == Some(true)) {
-                let message = "the command before has not ended yet, and cannot be ended from the agent's machine";
+                let message = "the previous command is still running and cannot be killed from the agent's host";
                 return Outcome::Failure(message.to_owned());
             }
             self.inner.inside.lock().left.remove(&key);
         }
         if self.inner.inside.has_no_room(instance) {
             let message =
-                format!("the command is not run any more: {UNREAPED_MAX} of its processes are left. {UNREAPED}");
+                format!("the command was not run: {UNREAPED_MAX} zombie processes remain; {UNREAPED}");
             return Outcome::Failure(message);
         }
         let marked = self.inner.inside.mark();
@@ -157,7 +153,7 @@ impl Docker {
                 if !is_here {
                     self.inner.inside.lock().left.insert(key, exec);
                 }
-                let message = format!("the command did not end within {} ms", deadline.as_millis());
+                let message = format!("the command timed out after {} ms", deadline.as_millis());
                 Outcome::Failure(if is_clean { message } else { format!("{message}; {UNREAPED}") })
             }
         };
@@ -165,7 +161,7 @@ impl Docker {
         outcome
     }
 
-    /// Has the engine make a command in a container, whatever that is called by now; returns the engine's name for it.
+    /// Creates an exec in a container, even if that was renamed, and returns the exec ID.
     pub(super) async fn make_inside(
         &self,
         instance: InstanceId,
@@ -192,12 +188,12 @@ impl Docker {
         Ok(made?.id)
     }
 
-    /// Ends all that carries a mark. False where it stays in the kernel's list, because nobody waits for it.
+    /// Kills all processes with this tag. Returns false if they remain as zombies.
     pub(super) async fn clear_inside(&self, instance: InstanceId, mark: &str, pid: Option<i32>) -> bool {
         let unreaped = match processes::end(|it| it == mark, pid).await {
             Ok(ended) => processes::unreaped(&ended).await,
             Err(n) => {
-                tracing::warn!(%instance, processes = n, "what a command left inside of its container does not end");
+                tracing::warn!(%instance, processes = n, "cannot kill processes that a command left in its container");
                 BTreeSet::new()
             }
         };
@@ -208,7 +204,7 @@ impl Docker {
         is_clean
     }
 
-    /// Starts what was made and waits for its end; keeps the first of what it writes.
+    /// Starts an exec and waits for it to exit, keeping the start of its output.
     async fn start_inside(&self, exec: &str, kept: &mut Vec<u8>) -> Result<(), Error> {
         if let StartExecResults::Attached { mut output, .. } = self.client()?.start_exec(exec, None).await? {
             while let Some(some) = output.next().await {
@@ -220,13 +216,13 @@ impl Docker {
         Ok(())
     }
 
-    /// Ends what carries a mark of this agent's and is not under way, again and again, for ever.
+    /// Periodically kills processes whose tag belongs to this agent but is no longer active. Never returns.
     pub(crate) async fn tidy_inside(&self) {
         let inside = &self.inner.inside;
         loop {
             let under_way = inside.lock().marks.clone();
             let newest = inside.lock().given;
-            // What was given a mark after this look is not looked at.
+            // Ignore tags issued after this snapshot.
             let is_left = |mark: &str| {
                 let given = mark.strip_prefix(&inside.process).and_then(|it| it.parse::<u64>().ok());
                 mark.starts_with(&inside.agent)
@@ -236,16 +232,16 @@ impl Docker {
             match processes::end(is_left, None).await {
                 Ok(ended) if ended.is_empty() => {}
                 Ok(ended) => {
-                    tracing::info!(processes = ended.len(), "ended what earlier checks had left inside of containers");
+                    tracing::info!(processes = ended.len(), "killed processes left in containers by earlier checks");
                 }
-                Err(n) => tracing::warn!(processes = n, "what earlier checks left inside of containers does not end"),
+                Err(n) => tracing::warn!(processes = n, "cannot kill processes left in containers by earlier checks"),
             }
             tokio::time::sleep(TIDY_EVERY).await;
         }
     }
 }
 
-/// What a command's exit code says; and, where there was nothing to run, what the engine says.
+/// Describes a command's exit code, with a hint if the image has no shell.
 fn told(code: i64, output: &[u8]) -> String {
     let text = String::from_utf8_lossy(output);
     let missing = text.contains("/bin/sh") && text.contains("no such file or directory");
@@ -262,7 +258,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_mark_is_under_way_as_long_as_its_holder_lives() {
+    fn tag_is_active_until_guard_is_dropped() {
         let inside = Inside::new(7);
         let (first, second) = (inside.mark(), inside.mark());
         assert!(first.mark.starts_with("0000000000000007-") && first.mark != second.mark);
@@ -271,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn an_image_without_a_shell_is_said_to_have_none() {
+    fn reports_image_without_shell() {
         let oci = "OCI runtime exec failed: exec failed: unable to start container process: exec: \"/bin/sh\": stat \
                    /bin/sh: no such file or directory: unknown\r\n";
         assert!(told(126, oci.as_bytes()).contains("has no /bin/sh"));

@@ -1,46 +1,46 @@
-//! How large a container's log may become where its operator has not said it.
+//! The default size limit for container logs.
 //!
-//! Docker's own default, `json-file` without a size, lets one container that floods fill the disk of all. Whether an
-//! engine has that default or its operator's (`daemon.json`, or a flag) it does not say; it shows it in a container that was
-//! made without a wish. So one is made, looked at and removed, once.
+//! Docker's default, `json-file` without a size, lets one container fill the disk. The daemon does not report whether
+//! its operator configured a limit, but a container created without log options shows it. So the agent creates,
+//! inspects and removes one probe container.
 
 use super::{Docker, Error, READ_DEADLINE, WRITE_DEADLINE, pause};
 use bollard::models::ContainerCreateBody;
 use bollard::query_parameters::{CreateContainerOptions, RemoveContainerOptions};
 
-/// MiB that a log may take where nobody says otherwise; as much as with Kubernetes.
+/// The default limit in MiB, the same as in Kubernetes.
 const USUAL_MIB: u64 = 50;
 
-/// How the log of a container is bounded.
+/// The size limit of a container's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LogBound {
-    /// As the engine does it.
+    /// Use the daemon's setting.
     Engine,
-    /// To so many MiB, unless its app says otherwise.
+    /// This many MiB, unless the app overrides it.
     Usual(u64),
-    /// To so many MiB, whatever its app says.
+    /// This many MiB, regardless of the app's setting.
     Strict(u64),
 }
 
 impl Docker {
-    /// Learns of the engine what the first start would have to ask for.
+    /// Probes the daemon early, so that the first start need not.
     pub(crate) async fn prepare(&self) {
         self.log_bound().await;
     }
 
-    /// How logs are bounded on this node. Where the engine does not say what it would do, that is what happens.
+    /// Returns this node's log limit. Falls back to the daemon's setting if the probe fails.
     pub(super) async fn log_bound(&self) -> LogBound {
         match self.inner.place.log_max_mib {
             Some(0) => LogBound::Engine,
             Some(mib) => LogBound::Strict(mib),
-            // Once: an engine that fails at it would fail at it before each start.
+            // Probe only once: a failure would repeat before every start.
             None => *self.inner.log_bound.get_or_init(|| self.default_bound()).await,
         }
     }
 
     async fn default_bound(&self) -> LogBound {
         self.look_at_default().await.unwrap_or_else(|error| {
-            tracing::warn!(%error, "Docker does not show how it bounds logs; they are as large as it lets them be");
+            tracing::warn!(%error, "cannot detect Docker's log size limit; using Docker's settings");
             LogBound::Engine
         })
     }
@@ -61,7 +61,7 @@ impl Docker {
                 self.make_pause_image().await?;
                 create().await?;
             }
-            // An earlier agent of this directory was ended on the way.
+            // A conflict means that an earlier agent process was interrupted while probing.
             Ok(_) | Err(Error::Refused { status: 409, .. }) => {}
             Err(error) => return Err(error),
         }
@@ -75,7 +75,7 @@ impl Docker {
         } else {
             LogBound::Engine
         };
-        tracing::info!(?bound, driver = log.typ, "looked at how Docker bounds logs");
+        tracing::info!(?bound, driver = log.typ, "detected Docker's log size limit");
         Ok(bound)
     }
 }

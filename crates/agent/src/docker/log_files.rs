@@ -1,4 +1,4 @@
-//! Where the engine writes what the node's containers say.
+//! Locates the containers' log files.
 
 use super::seen::listed;
 use super::spec::LABEL_AGENT;
@@ -17,14 +17,14 @@ use std::path::PathBuf;
 pub(crate) struct LogFile {
     /// Its app or pod.
     pub(crate) app: AppId,
-    /// Which container.
+    /// The container.
     pub(crate) source: LogSource,
-    /// The file; none where its log driver keeps no such file.
+    /// The file, unless the log driver writes none.
     pub(crate) path: Option<PathBuf>,
 }
 
 impl Docker {
-    /// The logs of this agent's containers, running or not, but for those that are known.
+    /// Returns the logs of this agent's containers, running or not, except those in `known`.
     pub(crate) async fn log_files(&self, known: &BTreeSet<LogSource>) -> Result<Vec<LogFile>, Error> {
         let label = format!("{LABEL_AGENT}={}", agent_text(self.inner.place.agent));
         let filters = HashMap::from([("label".to_owned(), vec![label])]);
@@ -47,7 +47,7 @@ impl Docker {
             let options = None::<InspectContainerOptions>;
             let seen = match self.call("inspect", READ_DEADLINE, |it| it.inspect_container(&id, options)).await {
                 Ok(seen) => seen,
-                // It went meanwhile.
+                // Removed in the meantime.
                 Err(Error::Refused { status: 404, .. }) => continue,
                 Err(error) => return Err(error),
             };

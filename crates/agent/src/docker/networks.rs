@@ -1,15 +1,16 @@
-//! Docker networks that apps name: made where there is none of that name.
+//! Creates the Docker networks that apps name.
 
 use super::{Docker, Error, READ_DEADLINE, WRITE_DEADLINE};
 use bollard::models::NetworkCreateRequest;
 use bollard::query_parameters::InspectNetworkOptions;
 use std::collections::HashMap;
 
-/// Label of a network that Ekiden made; such a one is left when its last instance goes, as others may have joined it.
+/// The label on networks that Ekiden created. They outlive their last instance, because other containers may have
+/// joined.
 pub const LABEL_NETWORK: &str = "ekiden.network";
 
 impl Docker {
-    /// Sees to it that there is a network of this name; instances that start at once make one, not two.
+    /// Ensures that a network exists. Concurrent starts create it only once.
     pub(super) async fn make_network(&self, name: &str) -> Result<(), Error> {
         let _turn = self.inner.networks.lock().await;
         let options = None::<InspectNetworkOptions>;
@@ -25,9 +26,9 @@ impl Docker {
             ..NetworkCreateRequest::default()
         };
         match self.call("create-network", WRITE_DEADLINE, |it| it.create_network(request)).await {
-            Ok(_) => tracing::info!(network = name, "made a Docker network"),
+            Ok(_) => tracing::info!(network = name, "created Docker network"),
             Err(Error::Refused { status, message }) => {
-                return Err(Error::Refused { status, message: format!("cannot make network {name}: {message}") });
+                return Err(Error::Refused { status, message: format!("cannot create network {name}: {message}") });
             }
             Err(error) => return Err(error),
         }

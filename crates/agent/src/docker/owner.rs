@@ -1,4 +1,4 @@
-//! Whose a container's secrets are: files that only the user can read as whom it runs, who may be known to its image alone.
+//! Makes a container's user the owner of its secret files. Only the image may define that user.
 
 use super::bound::Wanted;
 use super::spec::Piece;
@@ -7,14 +7,14 @@ use bollard::query_parameters::{DownloadFromContainerOptions, InspectContainerOp
 use futures::StreamExt;
 use std::io::Read;
 
-/// Where a container's users have their numbers.
+/// The container's user database.
 const USERS: &str = "/etc/passwd";
 
-/// So much of that is read.
+/// The read limit for that file.
 const USERS_BYTES_MAX: usize = 1 << 20;
 
 impl Docker {
-    /// Gives a container that is made, and was not started, the files with its secrets.
+    /// Sets the owner of a container's secret files, between creating and starting it.
     pub(super) async fn give_secrets(&self, piece: &Piece) -> Result<(), Error> {
         let files = || piece.wanted.iter().filter(|it| it.secret.is_some());
         if files().next().is_none() {
@@ -23,12 +23,12 @@ impl Docker {
         let user = self.user_of(&piece.name).await?;
         for Wanted { path, place, .. } in files() {
             std::os::unix::fs::chown(place, Some(user), None)
-                .map_err(|it| refusal(format!("the secret '{path}' cannot be given to user {user}: {it}")))?;
+                .map_err(|it| refusal(format!("cannot make user {user} the owner of secret '{path}': {it}")))?;
         }
         Ok(())
     }
 
-    /// The number of the user that a container runs as.
+    /// Returns the UID that a container runs as.
     async fn user_of(&self, container: &str) -> Result<u32, Error> {
         let options = None::<InspectContainerOptions>;
         let found = self.call("inspect", READ_DEADLINE, |it| it.inspect_container(container, options)).await?;
@@ -44,7 +44,7 @@ impl Docker {
         }
     }
 
-    /// What a container has to say of its users.
+    /// Reads a container's `/etc/passwd`.
     async fn users_in(&self, container: &str) -> Result<String, Error> {
         let options = DownloadFromContainerOptions { path: USERS.to_owned() };
         let packed = self.call("archive", READ_DEADLINE, |it| async move {
@@ -64,12 +64,12 @@ impl Docker {
             Some(file) => file?.read_to_string(&mut text),
             None => Ok(0),
         });
-        unpacked.map_err(|it| refusal(format!("{USERS} of its image cannot be read: {it}")))?;
+        unpacked.map_err(|it| refusal(format!("cannot read {USERS} in its image: {it}")))?;
         Ok(text)
     }
 }
 
-/// The number of a user, in the words of passwd(5).
+/// Looks up a UID in passwd(5) text.
 fn number_of(users: &str, name: &str) -> Option<u32> {
     users.lines().find_map(|line| {
         let mut fields = line.split(':');
@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_user_is_found_by_name() {
+    fn finds_uid_by_name() {
         let users = "root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534::/:/sbin/nologin\nodd:x\n";
         assert_eq!(["root", "nobody", "odd", "no"].map(|it| number_of(users, it)), [Some(0), Some(65534), None, None]);
     }
