@@ -1,8 +1,7 @@
-//! How an entry changes the state.
+//! Applies log entries to the state.
 //!
-//! Every member applies the same entries in the same order and comes to the same state: nothing here asks for the
-//! time, draws a number or depends on anything but the state and the entry. A rejected entry changes nothing but the
-//! index and the time.
+//! Every server applies the same entries in the same order and must reach the same state. Code here may depend only on
+//! the state and the entry, never on a clock or randomness. A rejected entry changes only the index and the time.
 
 mod admit;
 pub(crate) mod deployments;
@@ -41,23 +40,25 @@ use model::{
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// So many ended deployments are remembered; older ones are forgotten first.
+/// Number of deployments retained. The oldest finished ones are dropped first.
 pub const KEPT_DEPLOYMENTS: usize = 1_000;
 
 impl State {
-    /// Moves the cluster one entry forward.
+    /// Applies one log entry.
     ///
     /// # Errors
-    /// The entry's refusal: an answer for whoever asked, the same on every member.
+    ///
+    /// Returns the rejection for the caller, which is the same on every server.
     ///
     /// # Panics
-    /// If the entry is not later in the log than the last one: the log or the caller is broken, and going on would
-    /// make members differ.
+    ///
+    /// Panics if the entry's index does not increase. The log or the caller is then broken, and continuing would make
+    /// the servers diverge.
     pub fn apply(&mut self, entry: Entry) -> Result<Applied, Rejected> {
         assert!(entry.index > self.index, "entry {} after {}: the log goes backwards", entry.index, self.index);
         self.index = entry.index;
         self.time = entry.time;
-        // Never 0 once there is an entry: so is told what has no such time yet.
+        // 0 is reserved for state that has no cluster time yet.
         self.moment = self.moment.max(entry.moment).max(Moment(1));
         let applied = Applied { index: entry.index, ..Applied::default() };
         let touched = BTreeSet::new();
@@ -70,15 +71,15 @@ impl State {
     }
 }
 
-/// The state while one entry is applied to it, and what happened so far.
+/// The context for applying one entry: the state and the results so far.
 struct Changing<'a> {
     state: &'a mut State,
     applied: Applied,
     /// Counts the ids derived from this entry.
     ordinal: u32,
-    /// The apps that something happened to.
+    /// The apps affected so far.
     touched: BTreeSet<AppId>,
-    /// Who asked.
+    /// The caller.
     principal: Principal,
 }
 
@@ -206,8 +207,8 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Sets the goals of these instances, and, with `scale`, lowers their apps' numbers by as many. Those that are
-    /// ending already are hurried.
+    /// Stops instances and, with `scale`, lowers their apps' counts to match. Shortens the grace period of those
+    /// already stopping.
     fn kill(&mut self, instances: &[InstanceId], scale: bool, force: bool, wipe: bool) -> Result<(), Rejected> {
         let mut victims: Vec<Arc<Instance>> = instances
             .iter()
@@ -217,7 +218,7 @@ impl Changing<'_> {
             .collect();
         victims.sort_by_key(|it| it.id);
         victims.dedup_by_key(|it| it.id);
-        // An instance is replaced, and what was on its volumes is not.
+        // Locks protect volume data, which cannot be replaced like an instance.
         for victim in victims.iter().filter(|it| wipe && it.reservation.is_some()) {
             self.check_lock(&PathId::from(&victim.app))?;
         }
@@ -237,7 +238,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Takes note of a command that a user runs inside of an instance.
+    /// Records that a user ran a command in an instance.
     fn enter(&mut self, id: InstanceId, command: String) -> Result<(), Rejected> {
         let instance = self.state.instances.get(&id).filter(|it| it.condition == Condition::Running).map(Arc::clone);
         let instance = instance.ok_or(Rejected::NotRunning { instance: id })?;
@@ -249,17 +250,17 @@ impl Changing<'_> {
         self.applied.events.push(event);
     }
 
-    /// What to count by.
+    /// Returns the cluster time, for measuring durations.
     fn now(&self) -> Moment {
         self.state.moment
     }
 
-    /// What to show to people.
+    /// Returns the wall-clock time, for display.
     fn time(&self) -> Timestamp {
         self.state.time
     }
 
-    /// A name for what is accepted now: its time, and later than every earlier one, also if clocks went back.
+    /// Returns a new version: the current time, kept strictly increasing even if clocks go backward.
     fn new_version(&mut self) -> Version {
         self.state.newest_version = self.time().max(self.state.newest_version.plus_ms(1));
         self.state.newest_version
@@ -275,7 +276,7 @@ impl Changing<'_> {
         DeploymentId::derive(self.state.cluster, self.state.index, ordinal)
     }
 
-    /// A copy of an app that users see, to change and put back.
+    /// Returns a mutable copy of an app that is not being removed.
     fn live_app(&self, id: &AppId) -> Result<App, Rejected> {
         self.state.live_app(id).map(|it| App::clone(it)).ok_or_else(|| Rejected::NoApp { app: id.clone() })
     }
@@ -286,7 +287,7 @@ impl Changing<'_> {
         }
     }
 
-    /// Notes of each app that something happened to whether as many instances serve as shall.
+    /// Updates the status history of each affected app.
     fn keep_standings(&mut self) {
         let now = (self.time(), self.now());
         for id in std::mem::take(&mut self.touched) {
@@ -310,7 +311,7 @@ impl Changing<'_> {
         }
     }
 
-    /// Changes an app in place, if it is there: nothing is copied of one that no view has.
+    /// Changes an app in place, if it exists. Copies it only if a view still shares it.
     fn change_app(&mut self, id: &AppId, change: impl FnOnce(&mut App)) {
         self.touch(id);
         let state = &mut *self.state;
@@ -356,7 +357,7 @@ impl Changing<'_> {
         }
     }
 
-    /// Sets an instance's goal to end.
+    /// Sets an instance's goal to stop.
     fn stop(&mut self, instance: &Instance, reason: StopReason) {
         let mut instance = instance.clone();
         instance.goal = Goal::Stop(reason);
@@ -372,11 +373,11 @@ impl Changing<'_> {
             self.count_failure(&instance, EndKind::Unhealthy, None, message);
         }
         let tried = match reason {
-            StopReason::Killed => Some(Tried::stopped("somebody killed it".to_owned())),
+            StopReason::Killed => Some(Tried::stopped("it was killed by a user".to_owned())),
             StopReason::Stuck => Some(Tried { has_run: false, ..Tried::failed("it did not start in time".to_owned()) }),
             StopReason::Lost => Some(Tried::failed(format!("node {} was lost", instance.node))),
             StopReason::Overdue => {
-                let message = "it took longer than a try may take".to_owned();
+                let message = "the attempt timed out".to_owned();
                 self.count_failure(&instance, EndKind::Failed, None, message.clone());
                 Some(Tried::failed(message))
             }
@@ -389,7 +390,7 @@ impl Changing<'_> {
         }
     }
 
-    /// Somebody asks once more for an end that is under way: it gets no more time than it must have.
+    /// Cuts the grace period of a stopping instance to the minimum.
     fn hurry(&mut self, id: InstanceId) {
         let is_ending = |it: &&Arc<Instance>| it.goal != Goal::Run && !it.has_ended() && !it.hurried;
         if let Some(instance) = self.state.instances.get(&id).filter(is_ending) {
@@ -398,7 +399,7 @@ impl Changing<'_> {
         }
     }
 
-    /// Remembers an instance's failure and delays the app's next launch.
+    /// Records an instance's failure and backs off the app's next launch.
     fn count_failure(&mut self, instance: &Instance, kind: EndKind, exit_code: Option<i64>, message: String) {
         let (time, now) = (self.time(), self.now());
         let Some(app) = self.state.apps.get(&instance.app) else { return };
@@ -416,9 +417,10 @@ impl Changing<'_> {
         app.last_failure = Some(Arc::clone(&failure));
         if app.is_current(instance) {
             let (level, policy, launched) = (self.state.level(), &app.current.spec.policy, instance.launched);
-            // Else an app of fifty instances whose engine ended would wait for minutes when the next one fails.
+            // Count simultaneous failures once. Otherwise a Docker crash under fifty instances would cause minutes of
+            // backoff.
             let is_told = level >= TOLD_ONCE && app.backoff.is_told(launched, now);
-            // Who vanishes at each start is held back all the same.
+            // An instance that vanishes on every start still backs off.
             let is_blameless =
                 level >= BLAMELESS && kind == EndKind::Vanished && app.backoff.is_outlived(policy, launched, now);
             if !is_told && !is_blameless {
@@ -430,7 +432,7 @@ impl Changing<'_> {
         self.fail_observers_of(instance, &failure.message);
     }
 
-    /// Takes an instance whose container is gone out of the books.
+    /// Removes an instance whose container is gone and frees its resources.
     fn remove_instance(&mut self, instance: &Arc<Instance>) {
         self.state.enrol(Some(instance), None);
         self.state.instances.remove(&instance.id);
@@ -454,7 +456,7 @@ impl Changing<'_> {
         self.event(Event::InstanceRemoved { instance: Arc::clone(instance) });
     }
 
-    /// Nobody has the reservation any more; its node may take the successor, or destroy it.
+    /// Releases a reservation so that it can be reused or destroyed.
     fn free_reservation(&mut self, id: InstanceId, holder: InstanceId) {
         let Some(reservation) = self.state.reservations.get(&id).filter(|it| it.holder == Some(holder)) else { return };
         let reservation = Arc::new(Reservation { holder: None, ..Reservation::clone(reservation) });
@@ -464,7 +466,7 @@ impl Changing<'_> {
         }
     }
 
-    /// A reservation is to be destroyed: its app has none of it from now on.
+    /// Detaches a reservation from its app and marks it for deletion.
     fn doom(&mut self, id: InstanceId) {
         let Some(reservation) = self.state.reservations.get(&id).filter(|it| !it.doomed) else { return };
         let reservation = Arc::new(Reservation { doomed: true, ..Reservation::clone(reservation) });
@@ -477,7 +479,7 @@ impl Changing<'_> {
         self.event(Event::ReservationChanged { reservation });
     }
 
-    /// A reservation's volumes are destroyed: what it took is free.
+    /// Removes a reservation whose volumes were destroyed and frees its disk space.
     fn forget_reservation(&mut self, id: InstanceId) {
         let Some(reservation) = self.state.reservations.remove(&id) else { return };
         self.change_node(&reservation.node, |node| {
@@ -487,7 +489,7 @@ impl Changing<'_> {
         self.event(Event::ReservationChanged { reservation });
     }
 
-    /// Ends a deployment and unlocks its apps. Their versions remember how it ended, if not well.
+    /// Ends a deployment and unlocks its apps. A failure is recorded on their versions.
     fn end_deployment(&mut self, id: DeploymentId, outcome: Outcome) {
         let Some(deployment) = self.state.deployments.get(&id) else { return };
         let mut deployment = Deployment::clone(deployment);
@@ -496,7 +498,7 @@ impl Changing<'_> {
         for (app, change) in &deployment.changes {
             let Some(record) = self.state.apps.get(app) else { continue };
             let holds = record.deployment == Some(id);
-            // What was done before is as wanted, unless it is taken back.
+            // Completed changes count as failed only if they are rolled back.
             let failed = failing.filter(|it| !change.settled || *it == Failing::RolledBack).zip(change.to);
             let failed = failed.filter(|(_, to)| record.arrivals.get(to).is_some_and(|it| it.deployment == id));
             if !holds && failed.is_none() {
@@ -524,7 +526,7 @@ impl Changing<'_> {
         self.state.lookups.ended.insert(id);
         self.event(Event::DeploymentEnded { deployment });
         for job in unfinished {
-            self.end_run(&job, Tried::stopped("its deployment has ended".to_owned()));
+            self.end_run(&job, Tried::stopped("its deployment ended".to_owned()));
         }
         self.forget_old_deployments();
     }

@@ -1,4 +1,4 @@
-//! What a change may not do to what is there: paths, volumes, expectations.
+//! Admission checks for paths, volumes and expected versions.
 
 use super::Changing;
 use super::deployments::deploy::{Target, Targets};
@@ -19,7 +19,7 @@ impl Changing<'_> {
         }
     }
 
-    /// An app's path is not a group's: no app inside another, none where a group is.
+    /// Checks that no app is nested in another app or shares a path with a group.
     pub(super) fn check_paths(&self, targets: &Targets) -> Result<(), Rejected> {
         let given: BTreeSet<&AppId> =
             targets.apps.iter().filter(|it| matches!(it, Target::Spec(..))).map(Target::app).collect();
@@ -65,7 +65,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Persistent volumes stay what they are while data is kept, also that of an app that is still being deleted.
+    /// Checks that persistent volumes do not change while they hold data, even if the app is being deleted.
     pub(super) fn check_persistent_volumes(&self, targets: &Targets) -> Result<(), Rejected> {
         for target in &targets.apps {
             let Target::Spec(spec, _) = target else { continue };
@@ -75,7 +75,7 @@ impl Changing<'_> {
             };
             let Some(app) = app.filter(|it| !it.reservations.is_empty()) else { continue };
             let (now, wanted) = (kept(&app.current.spec), kept(spec));
-            // A rollback may have taken the volumes away, and left the data: they can come back as they were.
+            // A rollback may have removed the volumes and kept the data. They may be added back unchanged.
             let before = || app.versions.values().rev().map(|it| kept(&it.spec)).find(|it| !it.is_empty());
             if now != wanted && !(now.is_empty() && before().as_ref() == Some(&wanted)) {
                 return Err(Rejected::Resident { app: spec.id.clone(), what: "they" });
@@ -84,9 +84,9 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// An external volume has one app, unless it is shared.
+    /// Checks that each non-shared external volume has only one app.
     pub(super) fn check_external_volumes(&self, targets: &Targets) -> Result<(), Rejected> {
-        // Those that are changed as well keep what their targets say.
+        // For apps in this change, the targets count rather than the current definitions.
         let changed: BTreeSet<&AppId> =
             targets.apps.iter().filter(|it| !it.keeps_definition()).map(Target::app).collect();
         let mut taken: BTreeMap<&str, &AppId> = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! Environments: made, and ended with all that is in them; and where the services are that definitions name.
+//! Creates, suspends and removes environments, and resolves the service addresses that definitions reference.
 
 use super::Changing;
 use super::deployments::deploy::{Target, Targets};
@@ -23,7 +23,7 @@ impl Changing<'_> {
         self.check_lock(&path)?;
         self.check_environment(&path, &terms)?;
         if let Some((stray, _)) = order.apps.iter().find(|(it, _)| !path.contains(it.id.as_str())) {
-            let why = format!("it has nothing to do with app '{}'", stray.id);
+            let why = format!("app '{}' is outside it", stray.id);
             return Err(Rejected::NoSuchEnvironment { path, why });
         }
         let next_port = self.choose_ports(&mut order)?;
@@ -51,7 +51,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Has an environment run nothing, until somebody wakes it.
+    /// Scales all apps of an environment to zero until it is resumed.
     fn put_to_sleep(&mut self, path: &PathId, force: bool) -> Result<(), Rejected> {
         let running = self.state.apps_in(path).filter(|it| !it.removing && it.current.spec.instances > 0);
         let running: Vec<(AppId, u32)> = running.map(|it| (it.id.clone(), it.current.spec.instances)).collect();
@@ -65,7 +65,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Has the apps of an environment run that were put to sleep, but for those that somebody has woken or removed since.
+    /// Restores the instance counts of suspended apps, except those scaled or removed since.
     fn wake(&mut self, path: &PathId, force: bool) -> Result<(), Rejected> {
         let asleep = self.state.environment(path).map(|it| it.rest.awake.clone()).unwrap_or_default();
         let sleeps = |app: &AppId| self.state.live_app(app).is_some_and(|it| it.current.spec.instances == 0);
@@ -85,7 +85,7 @@ impl Changing<'_> {
         }
     }
 
-    /// Somebody has changed these apps: what is in use is not put to sleep.
+    /// Resets the idle timers of the environments that contain these apps.
     pub(super) fn put_off_sleep(&mut self, apps: &BTreeSet<AppId>) {
         if self.state.environments.is_empty() {
             return;
@@ -108,29 +108,29 @@ impl Changing<'_> {
             return match (&own.base, &terms.base) {
                 (now, Some(base)) if now.as_ref() != Some(base) => {
                     let now = now.as_ref().map_or("no base".to_owned(), |it| format!("the base '{it}'"));
-                    no(format!("it is there with {now}; end it first, or choose another path"))
+                    no(format!("it already exists with {now}; remove it first or choose another path"))
                 }
                 _ => Ok(()),
             };
         }
         if path.is_root() {
-            return no("everything is in it".to_owned());
+            return no("it is the root group".to_owned());
         }
         if let Some(around) = self.state.environment_of(path) {
-            return no(format!("it would lie in '{}', and environments do not lie in each other", around.path));
+            return no(format!("it is inside environment '{}', and environments cannot be nested", around.path));
         }
         if self.state.live_app(&path.as_app()).is_some() {
             return Err(Rejected::PathIsApp { path: path.clone() });
         }
         if self.state.has_group(path) {
-            return no("it is a group already, which would go with it; choose another path".to_owned());
+            return no("it is an existing group, which would be deleted with the environment; choose another path".to_owned());
         }
         if let Some(base) = &terms.base {
             if !self.state.has_group(base) {
                 return Err(Rejected::NoGroup { group: base.clone() });
             }
             if base.covers(path.as_str()) && (base.is_root() || self.state.level() < PROJECT_PREVIEWS) {
-                return no(format!("it would lie in its own base '{base}'"));
+                return no(format!("it is inside its own base '{base}'"));
             }
         }
         let owner = self.principal.who();
@@ -141,7 +141,8 @@ impl Changing<'_> {
             if own.len() as u64 >= limit {
                 let (n, own) = (own.len(), own.join(", "));
                 return no(format!(
-                    "{owner} has {n} environments in '{group}', where its run policy allows {limit} for each: end one of {own}"
+                    "{owner} has {n} environments in '{group}', and the run policy allows {limit} per user: remove \
+                     one of {own}"
                 ));
             }
         }
@@ -151,7 +152,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// The environment as it is from now on: a new one, or the one that is there. One that is over begins anew.
+    /// Returns the new or updated environment. An expired one starts afresh.
     fn environment(&self, path: &PathId, terms: EnvironmentTerms) -> Environment {
         let EnvironmentTerms { base, link, for_ms, sleep_after_ms, asleep: _ } = terms;
         let (now, link) = (self.now(), super::locks::bounded(link));
@@ -172,15 +173,15 @@ impl Changing<'_> {
         Environment { path: path.clone(), base, owner, link, since: self.time(), until, notice, rest }
     }
 
-    /// Until when something is there for so long, and when that is announced.
+    /// Returns the expiry time for a TTL, and the time of the expiry notice.
     fn term(&self, for_ms: u64) -> (Option<Moment>, Option<Moment>) {
         let at = |ms| Some(self.now().plus_ms(ms));
         let notice = for_ms.checked_sub(ENVIRONMENT_NOTICE_MS).filter(|it| *it > 0 && self.state.level() >= RESTS);
         (at(for_ms), notice.and_then(at))
     }
 
-    /// Gives copies the ports that they had, or such as nobody has. They are chosen before anything is changed: other apps of
-    /// the same order may name them. Returns where the next search starts: what was somebody's is not given again at once.
+    /// Assigns each copied app its previous ports or free ones. This runs first because other apps in the request may
+    /// reference them. Returns where the next search starts, so that freed ports are not reused immediately.
     fn choose_ports(&self, order: &mut Order) -> Result<u16, Rejected> {
         let PortRange { first, last } = self.state.settings.service_ports;
         let mut next = self.state.next_service_port;
@@ -189,7 +190,7 @@ impl Changing<'_> {
         let is_open = |it: &PortSpec| it.service_port == 0 || it.host_port == WantedHostPort::AS_SERVICE;
         for (spec, _) in order.apps.iter_mut().filter(|(it, _)| it.run.ports.iter().any(is_open)) {
             let before = self.state.apps.get(&spec.id).map(|it| it.current.spec.run.clone());
-            // Pods' endpoints have none but where it is their host port.
+            // A pod's endpoint has a service port only if that is its host port.
             let is_pod = spec.run.pod.is_some();
             for (n, port) in spec.run.ports.iter_mut().enumerate().filter(|it| is_open(it.1)) {
                 let is_fixed = port.host_port == WantedHostPort::AS_SERVICE;
@@ -222,7 +223,7 @@ impl Changing<'_> {
             return Err(Rejected::NoEnvironment { path: path.clone() });
         }
         self.check_lock(path)?;
-        // What is pinned stays as it is for as long as it is there.
+        // A pin prevents changes, not the removal of the environment.
         let targets = Targets { repins: true, ..self.without(path) };
         if targets.apps.is_empty() && targets.groups.is_empty() {
             self.applied.deployment = self.state.apps_in(path).find_map(|it| it.deployment);
@@ -233,7 +234,8 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// An environment's time has come: to end, to have its end announced, or to sleep. Whether there was something to do.
+    /// Expires, announces the expiry of, or suspends an environment, whichever is due. Returns whether anything was
+    /// due.
     pub(super) fn expire_environment(&mut self, path: &PathId) -> bool {
         let Some(environment) = self.state.environment(path).map(Arc::clone) else { return false };
         let now = self.now();
@@ -250,7 +252,7 @@ impl Changing<'_> {
         if !has_come(environment.rest.due) {
             return false;
         }
-        // Who has locked it uses it, though he changes nothing.
+        // A locked environment counts as in use.
         let locks = self.state.lookups.locks_in(path).filter_map(|it| self.state.lock(it));
         let is_used = locks.chain(self.state.locks_over(path)).any(|it| it.pinned.is_none());
         if is_used || self.put_to_sleep(path, false).is_err() {
@@ -259,7 +261,7 @@ impl Changing<'_> {
         true
     }
 
-    /// The time of all environments in a group is over: their apps are on their way out.
+    /// Expires all environments in a group whose apps are being removed.
     pub(super) fn end_environments_in(&mut self, group: &PathId) {
         let inside = self.state.environments().filter(|it| group.covers(it.path.as_str()));
         let inside: Vec<Arc<Environment>> = inside.map(Arc::clone).collect();
@@ -270,7 +272,7 @@ impl Changing<'_> {
         }
     }
 
-    /// Forgets all that was in an environment that is over, once its last app is gone.
+    /// Deletes the contents of an expired environment once its last app is gone.
     pub(super) fn clear_environment(&mut self, of: &PathId) {
         let over = self.state.environment_of(of).filter(|it| !it.holds(self.now())).map(Arc::clone);
         let Some(environment) = over.filter(|it| self.state.apps_in(&it.path).next().is_none()) else { return };
@@ -308,8 +310,8 @@ impl Changing<'_> {
         self.event(Event::EnvironmentEnded { environment });
     }
 
-    /// Looks up the services that definitions name. Whoever in an environment means one that comes, goes or is found elsewhere
-    /// by this change is deployed anew with it.
+    /// Resolves the services that definitions reference. Also redeploys apps in an environment whose service addresses
+    /// change as a result.
     pub(super) fn keep_addresses(&self, targets: &mut Targets) -> Result<(), Rejected> {
         let names = |it: &Target| matches!(it, Target::Spec(spec, _) if !spec.run.named_services().is_empty());
         if self.state.level() < ADDRESSES || (self.state.environments.is_empty() && !targets.apps.iter().any(names)) {
@@ -339,7 +341,7 @@ impl Changing<'_> {
         let others = others.filter(|it| !it.removing && !asked.contains(&it.id));
         let anew = others.filter(|it| !it.current.spec.run.addresses.is_empty()).filter_map(|it| {
             let mut spec = it.current.spec.clone();
-            // Who is left without one keeps the address that he has.
+            // An app whose service no longer resolves keeps its old address.
             let addresses = self.state.addresses(&spec, &changed).ok().filter(|it| *it != spec.run.addresses)?;
             spec.run.addresses = addresses;
             Some(Target::Spec(Box::new(spec), None))
@@ -352,7 +354,7 @@ impl Changing<'_> {
                 spec.run.addresses = addresses;
             }
         }
-        // A new address runs no job, except the release command of an app that may have got its own database. When a
+        // A new address runs no job, except the release command of an app that may now have its own database. When a
         // service is removed, the new address is the base's, which must not be migrated.
         let removes = targets.apps.iter().any(|it| matches!(it, Target::Removed(_)));
         let incidental = anew.iter().filter(|it| removes || it.spec().is_some_and(|it| it.policy.is_job()));
@@ -362,7 +364,7 @@ impl Changing<'_> {
     }
 }
 
-/// Those of these paths that are the group's, or in it.
+/// Returns the paths at or under `group`.
 fn inside<'a>(group: &PathId, all: impl Iterator<Item = &'a PathId>) -> Vec<PathId> {
     all.filter(|it| group.covers(it.as_str())).cloned().collect()
 }

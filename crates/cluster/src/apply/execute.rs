@@ -1,7 +1,7 @@
-//! The leader's plan, step by step: each is checked against the state as it is now, and taken or passed over.
+//! Executes the leader's plan. Each step is rechecked against the current state and skipped if it is no longer valid.
 //!
-//! Between the moment a plan was made and the moment it is applied, anything may have happened. The checks here are
-//! what holds the promises (no double booking, no update below the healthy minimum), whatever the planner did.
+//! The state can change between planning and applying. These checks enforce the guarantees (no overcommit, no update
+//! below the minimum health capacity) regardless of the planner.
 
 use super::Changing;
 use crate::command::{Rejected, Step};
@@ -15,20 +15,20 @@ use model::{
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// How many instances an app has, while one plan is applied.
+/// An app's instance counts while a plan is applied.
 struct Counts {
     proof: Proof,
-    /// Those that count as serving.
+    /// Instances verified as healthy.
     serving: u32,
-    /// Those that serve, also where they do not count yet.
+    /// Healthy instances, including those not verified yet.
     up: u32,
-    /// Wanted ones that run what is wanted; all wanted ones while no deployment replaces any.
+    /// Desired instances on the target version, or all desired instances if no update is in progress.
     new: u32,
-    /// Those of which a container may run.
+    /// Instances that may have a running container.
     existing: u32,
-    /// Out-of-date ones among them.
+    /// The outdated ones among `existing`.
     old: u32,
-    /// Wanted ones whose places others are to take on other nodes.
+    /// Desired instances that are being migrated to other nodes.
     moving: u32,
 }
 
@@ -68,7 +68,7 @@ impl Changing<'_> {
         else {
             return false;
         };
-        // Another leader may have launched what was missing.
+        // Another leader may have launched the missing instances already.
         let counts = counts.entry(app.id.clone()).or_insert_with(|| self.counts(&app));
         if !counts.allow_one_more(&app, &aim) {
             return false;
@@ -85,7 +85,7 @@ impl Changing<'_> {
         true
     }
 
-    /// Books an instance of this version on a node, with what it takes there.
+    /// Creates an instance on a node and allocates its resources.
     pub(super) fn seat(&mut self, mut app: App, aim: &AppVersion, mut node: Node, seat: Seat) -> Arc<Instance> {
         let Seat { id, ports, reservation, extra_bytes } = seat;
         let resources = aim.spec.run.resources;
@@ -158,8 +158,8 @@ impl Changing<'_> {
         instance
     }
 
-    /// What the instance's volumes newly take of the node's disk: nothing for one that is not resident, or comes back
-    /// to its reservation. None if it may not have the reservation, or may not make one.
+    /// Returns the additional disk space that the instance's volumes need: 0 if it is not resident or reuses a
+    /// reservation. Returns `None` if it may not use or create the reservation.
     fn reserved(&self, app: &App, aim: &AppVersion, node: &NodeId, reservation: Option<InstanceId>) -> Option<u64> {
         match reservation {
             Some(id) => {
@@ -252,7 +252,7 @@ impl Changing<'_> {
         instance.is_wanted() && app.is_served_by(instance) && !self.state.is_unreachable(instance)
     }
 
-    /// Has an instance judged by other health checks from now on, if it may be.
+    /// Switches an instance to new health checks, if allowed.
     fn follow(&mut self, id: InstanceId, version: Version, counts: &mut BTreeMap<AppId, Counts>) -> bool {
         let Some(instance) = self.state.instances.get(&id).filter(|it| it.is_wanted()).map(Arc::clone) else {
             return false;
@@ -270,8 +270,8 @@ impl Changing<'_> {
         true
     }
 
-    /// Whether the instance takes one of the places that an update has: not if it ends, or was given up, where nobody
-    /// can reach it.
+    /// Returns whether the instance counts toward an update's capacity limit. An unreachable one does not if it is
+    /// stopping or lost.
     fn may_run(&self, app: &App, instance: &Instance) -> bool {
         !self.state.is_unreachable(instance)
             || (instance.is_wanted() && !rollout::is_given_up(self.state, app, instance, self.now()))
@@ -314,7 +314,7 @@ impl Changing<'_> {
         true
     }
 
-    /// What the new instances of an app took their time for, which is as wanted now. One of each kind answers for it.
+    /// Measures how long a completed change spent in each phase, from one instance of each kind.
     fn pace(&self, app: &App, change: &Change) -> Option<Pace> {
         let began = change.began?;
         let new = self.state.kinds(&app.id).filter(|it| it.2.launched >= began && it.2.is_running());
@@ -332,7 +332,7 @@ impl Changing<'_> {
         first.map(|it| Pace { place_ms: it.since_ms(began), ..pace })
     }
 
-    /// Takes a deleted app out of the books; its definitions are remembered with the tree's versions.
+    /// Removes a deleted app, leaving a tombstone with its versions for the group history.
     fn bury(&mut self, app: App, removed: Version) {
         self.count_service_ports(Some(&app), None);
         self.release_volumes(&app);
@@ -348,7 +348,7 @@ impl Changing<'_> {
         self.clear_environment(&path);
     }
 
-    /// A deployment that does something: it has not ended, and is not paused.
+    /// Returns the deployment if it is active and not paused.
     fn under_way(&self, id: DeploymentId) -> Option<&Arc<Deployment>> {
         self.state.deployments.get(&id).filter(|it| it.is_active() && it.paused.is_none())
     }
@@ -364,7 +364,7 @@ impl Changing<'_> {
         true
     }
 
-    /// Says once that an app finds no place, until as many of it serve as shall or it is another app.
+    /// Reports a placement failure once, until the app is fully healthy or changes.
     fn decline(&mut self, id: &AppId, version: Version, reason: String) -> bool {
         let is_news = |it: &Arc<App>| !it.standing.declined && it.aim().is_some_and(|it| it.version == version);
         if !self.state.live_app(id).is_some_and(is_news) {
@@ -388,7 +388,7 @@ impl Changing<'_> {
         true
     }
 
-    /// Ends a deployment that has failed, and has it rolled back where that is wanted.
+    /// Fails a deployment and rolls it back if configured.
     pub(super) fn fail(&mut self, id: DeploymentId, reason: String) {
         let Some(deployment) = self.state.deployments.get(&id).map(Arc::clone) else { return };
         let deployment = self.with_failures(&deployment);
@@ -402,7 +402,7 @@ impl Changing<'_> {
                 self.pin_undone(&deployment, undone, &reason);
             }
             Some(Err(conflict)) => {
-                let reason = format!("{reason}; it is not rolled back: {conflict}");
+                let reason = format!("{reason}; not rolled back: {conflict}");
                 self.end_deployment(id, Outcome::Failed { reason, rolled_back_by: None });
             }
         }
@@ -410,7 +410,7 @@ impl Changing<'_> {
 }
 
 impl Changing<'_> {
-    /// A deployment that has failed, with how instances of the apps that it had not done failed last.
+    /// Attaches the last failure of each unfinished app to a failed deployment.
     fn with_failures(&mut self, deployment: &Deployment) -> Arc<Deployment> {
         let failures = deployment.changes.iter().filter(|(_, it)| !it.settled).filter_map(|(app, change)| {
             let failure = self.state.apps.get(app)?.last_failure.as_ref()?;
@@ -423,44 +423,44 @@ impl Changing<'_> {
     }
 }
 
-/// Where an instance is to go.
+/// The placement for a new instance.
 struct Place {
     node: NodeId,
     ports: Vec<u16>,
     reservation: Option<InstanceId>,
 }
 
-/// What an instance has on its node.
+/// An instance's allocation on its node.
 pub(super) struct Seat {
     pub(super) id: InstanceId,
     /// Its host ports.
     pub(super) ports: Vec<u16>,
-    /// The reservation to which it comes back, where it is resident; absent: it makes its own.
+    /// The reservation to reuse. If `None`, a resident instance creates its own.
     pub(super) reservation: Option<InstanceId>,
-    /// What its volumes newly take of the node's disk.
+    /// Additional disk space for its volumes.
     pub(super) extra_bytes: u64,
 }
 
 impl Counts {
-    /// Whether enough serve without one of those that do.
+    /// Returns whether enough verified instances remain if one stops.
     fn can_spare_one(&self, app: &App) -> bool {
         self.serving > app.aim().map_or(0, |it| it.limits().0)
     }
 
-    /// The same of all that serve: also where none counts yet, not more of them end than can be spared.
+    /// Returns whether enough healthy instances remain if one stops, verified or not.
     fn can_lose_one(&self, app: &App) -> bool {
         self.up > app.aim().map_or(0, |it| it.limits().0)
     }
 
-    /// Whether one may go whose node is drained.
+    /// Returns whether an instance on a draining node may stop.
     fn can_move_one(&self, app: &App, serves: bool) -> bool {
         let wanted = app.n_wanted();
         let Some(moves) = app.aim().map(|it| Moves::of(it, wanted)) else { return false };
         !app.is_turning() && (!moves.first_launches || self.new > wanted) && (!serves || self.serving > moves.floor)
     }
 
-    /// Whether one more instance is missing, and the limits of an update leave room for it. One whose node is drained is
-    /// there, and has room for a successor.
+    /// Returns whether an instance is missing and the update limits allow another. A migrating instance allows one
+    /// replacement.
     fn allow_one_more(&self, app: &App, aim: &AppVersion) -> bool {
         let (wanted, max_running) = (app.n_wanted(), aim.limits().1);
         let replacing = app.is_turning() && self.old > 0;
@@ -474,8 +474,7 @@ impl Counts {
     }
 }
 
-/// Whether an instance of this version, with these host ports and so much disk for new volumes, has room on the node
-/// now.
+/// Returns whether the node can accept an instance of this version with these host ports and extra disk space.
 fn fits(node: &Node, aim: &AppVersion, ports: &[u16], extra_bytes: u64, now: Moment) -> bool {
     let spec = &aim.spec;
     let mut needed = spec.run.resources;
@@ -498,7 +497,7 @@ fn fits(node: &Node, aim: &AppVersion, ports: &[u16], extra_bytes: u64, now: Mom
         && ports.iter().zip(&wanted).all(|(port, (_, protocol))| node.port_holder(*port, *protocol).is_none())
 }
 
-/// Whether the port is of the range that the node offers.
+/// Returns whether the port is in the node's dynamic range.
 fn drawn(node: &Node, port: u16) -> bool {
     (node.description.ports.first..=node.description.ports.last).contains(&port)
 }

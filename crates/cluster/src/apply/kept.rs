@@ -1,4 +1,4 @@
-//! What is kept for a while: releases, each under its name and each commit's once, and what comparisons of builds have shown.
+//! Bounded histories of releases and performance reports. Releases are unique by name and by commit.
 
 use super::Changing;
 use crate::command::Rejected;
@@ -11,7 +11,7 @@ use model::{
 use std::sync::Arc;
 
 impl Changing<'_> {
-    /// Keeps a release. That of a commit which has one already stays as it is.
+    /// Stores a release, unless its commit already has one.
     pub(super) fn add_release(&mut self, project: PathId, release: Release) -> Result<(), Rejected> {
         let there = self.state.releases.get(&project);
         let sha = &release.provenance.git.sha;
@@ -30,7 +30,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Keeps what a comparison has shown of an app's build.
+    /// Stores a performance report for an app.
     pub(super) fn add_perf_report(&mut self, app: PathId, report: PerfReport) {
         let provenance = self.asked(&report.provenance);
         let report = Arc::new(PerfReport { provenance, at: self.time(), ..report });
@@ -39,13 +39,13 @@ impl Changing<'_> {
         self.event(Event::PerfReportAdded { app, report });
     }
 
-    /// The same, by who asks now.
+    /// Returns the provenance attributed to the caller.
     fn asked(&self, provenance: &Provenance) -> Arc<Provenance> {
         Arc::new(Provenance { by: self.principal.asker(), ..provenance.clone() })
     }
 }
 
-/// Adds one, and forgets the oldest where there are more than `bounds`: of this path, and of all together.
+/// Appends an item and drops the oldest beyond `bounds`, which holds the per-path and the total limit.
 fn keep<T>(
     all: &mut OrdMap<PathId, Vector<Arc<T>>>,
     path: &PathId,

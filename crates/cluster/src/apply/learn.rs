@@ -1,4 +1,4 @@
-//! What is learned of nodes and apps when instances start, and when they cannot be started.
+//! Tracks start successes and failures per node and app, to steer placement away from faulty nodes.
 
 use super::Changing;
 use crate::event::Event;
@@ -7,7 +7,7 @@ use model::{App, Cause, Condition, Instance, InstanceId, Node, NodeId, Reservati
 use std::sync::Arc;
 
 impl Changing<'_> {
-    /// An instance could not be started.
+    /// Records a failed start.
     pub(super) fn learn_of_failure(&mut self, instance: &Instance, cause: Cause, words: &str) {
         if instance.condition != Condition::Staging {
             return;
@@ -24,24 +24,25 @@ impl Changing<'_> {
                 trouble.rest(now);
             }
         });
-        // There is no data yet that would keep it here. What did not come in time may have run all the same.
+        // The volume has no data yet, so it need not tie the app to this node. An instance that timed out may have run,
+        // though.
         let is_unused = |it: &InstanceId| self.state.reservations.get(it).is_some_and(|it| it.unused);
         if let Some(place) = instance.reservation.filter(|it| cause != Cause::Time && is_unused(it)) {
             self.doom(place);
         }
     }
 
-    /// An instance has failed its health checks. If it never passed one of them that may be the node's doing, such as a
-    /// broken network for containers; and its own node, which has room again, is where its successor would go, for ever.
+    /// Records a health check failure. If a check never passed, the node may be at fault, for example through broken
+    /// container networking. Without this, every replacement would land on the capacity just freed there.
     pub(super) fn learn_of_ill_health(&mut self, instance: &Instance) {
         if self.state.level() >= NEVER_HEALTHY && instance.checks.iter().any(|it| it.first_success.is_none()) {
-            // The successor may have to wait for its end.
+            // The replacement may have to wait until this instance has stopped.
             let ended = self.now().plus_ms(self.state.kill_grace_ms(instance));
             self.change_app(&instance.app, |app| app.shunned.never_served(&instance.node, instance.run, ended));
         }
     }
 
-    /// An instance's container may have run: from now on there may be data in its place.
+    /// Marks an instance's volumes as possibly holding data.
     pub(super) fn use_place(&mut self, instance: &Instance) {
         if let Some(place) = instance.reservation.and_then(|it| self.state.reservations.get(&it))
             && place.unused
@@ -51,7 +52,8 @@ impl Changing<'_> {
         }
     }
 
-    /// An instance has started: its node can do it, and others on which the same could not be started are told of.
+    /// Records a successful start. It counts in favor of this node and against nodes where the same version failed to
+    /// start.
     pub(super) fn learn_of_start(&mut self, instance: &Instance) {
         let now = self.now();
         if self.state.nodes.get(&instance.node).is_some_and(|it| it.trouble.is_some()) {
@@ -64,7 +66,7 @@ impl Changing<'_> {
         let told = app.shunned.started(&instance.node, instance.run, n_nodes);
         self.put_app(app);
         for node in told {
-            // Where more than half would rest it is not the nodes.
+            // If more than half of the nodes would be suspended, the fault lies elsewhere.
             let may_rest = (self.state.lookups.resting.len() + 1) * 2 <= n_nodes;
             self.judge(&node, |trouble| {
                 trouble.witnesses.insert(instance.app.clone());
@@ -75,7 +77,7 @@ impl Changing<'_> {
         }
     }
 
-    /// An instance is gone: where it was the one that its node was tried with, another one may be.
+    /// Frees a node's trial slot if this instance held it.
     pub(super) fn end_trial(&mut self, instance: &Instance) {
         let node = self.state.nodes.get(&instance.node);
         if node.and_then(|it| it.trouble.as_ref()).is_some_and(|it| it.trial == Some(instance.id)) {
@@ -83,7 +85,7 @@ impl Changing<'_> {
         }
     }
 
-    /// Changes what is thought of a node.
+    /// Updates a node's start failure record.
     fn judge(&mut self, id: &NodeId, change: impl FnOnce(&mut Trouble)) {
         let Some(node) = self.state.nodes.get(id) else { return };
         let mut trouble = node.trouble.as_deref().cloned().unwrap_or_default();

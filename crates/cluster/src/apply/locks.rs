@@ -1,7 +1,7 @@
-//! Locks and pins: taken, extended, ended, and what they keep users from.
+//! Acquires, extends, releases and enforces locks and pins.
 //!
-//! Only what users ask for meets a lock. Plans, agents' reports and what the control plane undoes by itself never do:
-//! what is locked is healed like everything else (`docs/locks.md` has the table of all commands).
+//! Locks block only user commands. Plans, agent reports and automatic rollbacks ignore them, so a locked app still
+//! recovers from failures. `docs/locks.md` lists the effect on each command.
 
 use super::Changing;
 use super::deployments::deploy::{Target, Targets};
@@ -18,7 +18,7 @@ impl Changing<'_> {
         if self.state.live_app(&path.as_app()).is_none() && !self.state.has_group(&path) {
             return Err(Rejected::NoPath { path });
         }
-        // Who locks a group holds what others have locked in it as well: that is for them to allow.
+        // Locking a group would also cover other users' locks inside it, so those block it.
         let inside = self.state.lookups.locks_in(&path).filter_map(|it| self.state.lock(it));
         if let Some(lock) = inside.chain(self.state.locks_over(&path)).find(|it| self.keeps_out(it)) {
             return Err(self.guarded(&lock.path, lock));
@@ -56,7 +56,7 @@ impl Changing<'_> {
             let app = self.live_app(id)?;
             let missing = || Rejected::NoAppVersion { app: id.clone(), version: *version };
             let mut spec = app.versions.get(version).ok_or_else(missing)?.spec.clone();
-            // How much is needed has nothing to do with what was wrong.
+            // Keep the current instance count, which is unrelated to the reason for the rollback.
             spec.instances = app.current.spec.instances;
             if pin.is_some() {
                 self.check_lock(&PathId::from(id))?;
@@ -84,7 +84,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// A lock's time is over; whether it is.
+    /// Releases a lock if it has expired. Returns whether it had.
     pub(super) fn expire_lock(&mut self, id: LockId) -> bool {
         let over = self.state.locks.get(&id).filter(|it| !it.holds(self.now())).map(Arc::clone);
         if let Some(lock) = &over {
@@ -93,7 +93,7 @@ impl Changing<'_> {
         over.is_some()
     }
 
-    /// An app is no more: nothing of it is pinned. A lock stays: its owner may be about to make the app anew.
+    /// Removes an app's pins. Locks stay, because their owner may be about to recreate the app.
     pub(super) fn end_pin(&mut self, app: &AppId) {
         let at = self.state.lookups.locks_at(&PathId::from(app)).filter_map(|it| self.state.locks.get(&it));
         let pins: Vec<Arc<Lock>> = at.filter(|it| it.pinned.is_some()).map(Arc::clone).collect();
@@ -102,7 +102,8 @@ impl Changing<'_> {
         }
     }
 
-    /// Pins what the control plane itself took back, where the operator wants that: whoever brings it again is told.
+    /// Pins automatically rolled-back apps, if configured, so that redeploying the failed version is rejected with the
+    /// reason.
     pub(super) fn pin_undone(&mut self, failed: &Deployment, undone: Vec<(AppId, Version)>, reason: &str) {
         if !self.state.settings.deployment_pin {
             return;
@@ -113,13 +114,13 @@ impl Changing<'_> {
         }
     }
 
-    /// The apps that get another definition back by undoing a deployment, with the version that had it.
+    /// Returns the apps whose definition a rollback changes, with the versions restored.
     pub(super) fn undone(&self, failed: &Deployment, targets: &Targets) -> Vec<(AppId, Version)> {
         let redefined = targets.apps.iter().filter(|it| self.redefines(it));
         redefined.filter_map(|it| Some((it.app().clone(), failed.changes.get(it.app())?.from?))).collect()
     }
 
-    /// Refuses what users may not change now: what others have locked, and the definition of what is pinned.
+    /// Rejects changes to paths locked by other users and to the definitions of pinned apps.
     pub(super) fn check_locks(&self, targets: &Targets) -> Result<(), Rejected> {
         if self.state.locks.is_empty() {
             return Ok(());
@@ -140,13 +141,13 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Refuses to touch what others have locked.
+    /// Rejects changes to a path locked by another user.
     pub(super) fn check_lock(&self, path: &PathId) -> Result<(), Rejected> {
         let lock = self.state.locks_over(path).find(|it| self.keeps_out(it));
         lock.map_or(Ok(()), |it| Err(self.guarded(path, it)))
     }
 
-    /// Whether the target is more than another number of instances, or new ones.
+    /// Returns whether the target does more than scale or restart.
     fn redefines(&self, target: &Target) -> bool {
         match target {
             Target::Spec(spec, _) => self.state.live_app(&spec.id).is_none_or(|app| {
@@ -158,7 +159,7 @@ impl Changing<'_> {
         }
     }
 
-    /// Whether a group becomes another one; it does not where somebody only names the path of what is there.
+    /// Returns whether a group's definition changes. Naming an existing implicit group is not a change.
     fn regroups(&self, path: &PathId, spec: Option<&GroupSpec>) -> bool {
         let there = self.state.group(path).and_then(|it| it.current());
         let names = there.is_none() && spec == Some(&GroupSpec::default()) && self.state.has_group(path);
@@ -169,7 +170,7 @@ impl Changing<'_> {
         matches!(self.principal, Principal::User { .. })
     }
 
-    /// Whether it is the lock of somebody else than who asks.
+    /// Returns whether the lock belongs to a user other than the caller.
     fn keeps_out(&self, lock: &Lock) -> bool {
         self.is_users() && lock.pinned.is_none() && lock.owner != self.principal.who()
     }
@@ -199,7 +200,7 @@ impl Changing<'_> {
         }
     }
 
-    /// The same lock for longer, or shorter; what is not said again stays said.
+    /// Returns the lock with a new expiry. Omitted fields keep their values.
     fn extended(&mut self, lock: &Lock, terms: LockTerms) -> Lock {
         let Lock { reason, link, until, .. } = self.new_lock(lock.path.clone(), lock.pinned, terms);
         let or = |text: String, before: &String| if text.is_empty() { before.clone() } else { text };
@@ -221,7 +222,7 @@ impl Changing<'_> {
     }
 }
 
-/// What is longer than it may be is no longer: the API refuses it, and the log takes nothing without a bound.
+/// Truncates lock text. The API already rejects longer text, but everything in the log must be bounded.
 pub(super) fn bounded(mut text: String) -> String {
     text.truncate(text.floor_char_boundary(LOCK_TEXT_BYTES_MAX));
     text

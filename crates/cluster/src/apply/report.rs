@@ -1,4 +1,4 @@
-//! What agents saw: the only writer of an instance's condition, which never goes back.
+//! Applies agent reports. Only they change an instance's condition, and it never moves backward.
 
 use super::Changing;
 use super::job_runs::jobs;
@@ -13,7 +13,7 @@ use model::{
 use std::sync::Arc;
 
 impl Changing<'_> {
-    /// Takes an agent's observations of its own instances; others are passed over, an agent can speak for itself only.
+    /// Applies an agent's observations. Those about other nodes' instances are ignored.
     pub(super) fn report(
         &mut self,
         node: &NodeId,
@@ -44,7 +44,7 @@ impl Changing<'_> {
         if changed { Ok(()) } else { Err(Rejected::Nothing) }
     }
 
-    /// Takes in what an agent saw of an instance; whether that is news.
+    /// Applies one observation. Returns whether it changed anything.
     pub(super) fn observe(&mut self, instance: &Arc<Instance>, observation: Observation) -> bool {
         let (told, seen) = (observation.evidence.clone(), is_news(instance, &observation));
         if seen {
@@ -64,7 +64,7 @@ impl Changing<'_> {
             }
             Seen::Ended(end) => drop(self.observe_end(instance, end)),
             Seen::Removed => {
-                let gone = "the container is gone, and Ekiden did not remove it".to_owned();
+                let gone = "the container was removed outside Ekiden".to_owned();
                 let end = End { kind: EndKind::Vanished, exit_code: None, message: gone };
                 let last = self.observe_end(instance, end).unwrap_or_else(|| Arc::clone(instance));
                 self.remove_instance(&last);
@@ -77,9 +77,9 @@ impl Changing<'_> {
     }
 
     fn observe_running(&mut self, before: &Instance, mut after: Instance) {
-        // Once ready, always ready: an agent that forgot may ask again, but takes nothing back.
+        // Readiness is permanent, even if the agent forgot it and probes again.
         after.readiness.ready |= before.readiness.ready;
-        // What is so from now on, and what has been so, without a break.
+        // Track since when each state has held without interruption.
         let now = self.now();
         let since = |is_so: bool, before: Option<Moment>| is_so.then(|| before.unwrap_or(now));
         after.since = Since {
@@ -112,7 +112,7 @@ impl Changing<'_> {
         }
     }
 
-    /// The instance as it is after its end; nothing if that was known.
+    /// Records an exit and returns the updated instance, or `None` if the exit was known.
     fn observe_end(&mut self, instance: &Instance, mut end: End) -> Option<Arc<Instance>> {
         if instance.has_ended() {
             return None;
@@ -121,13 +121,13 @@ impl Changing<'_> {
             self.use_place(instance);
         }
         match instance.goal {
-            // It ended because it was told to, however the container took it.
+            // A requested stop is classified by its reason, not by the exit code.
             Goal::Stop(StopReason::Unhealthy) => end.kind = EndKind::Unhealthy,
             Goal::Stop(_) => end.kind = EndKind::Killed,
             Goal::Run if end.kind.is_failure() && !self.has_done(instance, end.kind) => {
                 let answer =
                     instance.checks.iter().filter(|it| !it.alive).find_map(|it| it.last_failure_cause.as_ref());
-                let answer = answer.map(|it| format!("; its last health check: {it}")).unwrap_or_default();
+                let answer = answer.map(|it| format!("; last health check: {it}")).unwrap_or_default();
                 self.count_failure(instance, end.kind, end.exit_code, format!("{}{answer}", end.message));
                 if end.kind == EndKind::NotStarted {
                     self.learn_of_failure(instance, Cause::of(&end.message), &end.message);
@@ -147,14 +147,14 @@ impl Changing<'_> {
         Some(ended)
     }
 
-    /// Whether an instance that ended so has done what it was for: a job's.
+    /// Returns whether this exit is the successful completion of a job.
     fn has_done(&self, instance: &Instance, kind: EndKind) -> bool {
         kind == EndKind::Finished && self.state.apps.get(&instance.app).is_some_and(|it| it.is_job())
     }
 }
 
 impl Changing<'_> {
-    /// Puts what an instance left behind where somebody asks why it failed; whether there is such a place.
+    /// Attaches an instance's diagnostics to the failure records that lack them. Returns whether there were any.
     fn keep_evidence(&mut self, instance: &Instance, evidence: &Arc<Evidence>) -> bool {
         let mut kept = false;
         if let Some(app) = self.state.apps.get(&instance.app)
@@ -178,12 +178,12 @@ impl Changing<'_> {
         kept
     }
 
-    /// How an instance failed that ran and did not become what its deployment waited for.
+    /// Builds the failure record for an instance that ran but never became healthy for its deployment.
     fn failure_of(&self, instance: &Instance, evidence: &Evidence) -> Failure {
         let cause = evidence.health.as_ref().map(|it| it.cause.as_str());
         let message = match cause {
-            Some(cause) => format!("it ran and was not healthy: {cause}"),
-            None => "it ran, and was stopped when its deployment had failed".to_owned(),
+            Some(cause) => format!("it was running but unhealthy: {cause}"),
+            None => "it was stopped because its deployment failed".to_owned(),
         };
         Failure {
             instance: instance.id,
@@ -199,13 +199,13 @@ impl Changing<'_> {
 }
 
 impl State {
-    /// The deployments that have failed, and that lack what this instance left behind.
+    /// Returns the failed deployments that lack this instance's diagnostics.
     fn in_want_of_evidence(&self, instance: &Instance) -> impl Iterator<Item = DeploymentId> {
         self.deployments.values().filter(|it| it.lacks_evidence_of(instance)).map(|it| it.id)
     }
 
-    /// Whether anybody would ask what an instance left behind: it has failed, or its deployment has. That of others, such
-    /// as those that an update replaces, stays on their nodes.
+    /// Returns whether the cluster should store an instance's diagnostics, because it or its deployment failed. Other
+    /// diagnostics stay on the node.
     pub fn wants_evidence(&self, id: InstanceId) -> bool {
         let Some(instance) = self.instances.get(&id) else { return false };
         let lacks = |it: &Failure| it.instance == id && it.evidence.is_none();
@@ -216,8 +216,8 @@ impl State {
             || self.in_want_of_evidence(instance).next().is_some()
     }
 
-    /// Whether a report of this node would tell something that is not in the state. Agents tell all that they see at
-    /// each connection; only what changed is worth an entry in the log.
+    /// Returns whether an observation would change the state. Agents report everything on each connection, and only
+    /// changes are worth a log entry.
     pub fn is_news(&self, node: &NodeId, observation: &Observation) -> bool {
         let Observation { instance: id, seen, .. } = observation;
         let Some(instance) = self.instances.get(id) else {

@@ -1,4 +1,4 @@
-//! Run policies: set, and held against what is deployed.
+//! Sets run policies and enforces them on deployments.
 
 use super::Changing;
 use super::deployments::deploy::{Target, Targets};
@@ -8,7 +8,7 @@ use model::{AppId, PathId, RUN_POLICIES_MAX, RunPolicy, Share};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// So many apps are named that take the most, where a quota is exceeded.
+/// Number of top consumers listed when a quota is exceeded.
 const LARGEST_NAMED: usize = 3;
 
 impl Changing<'_> {
@@ -32,8 +32,8 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Refuses what a run policy does not allow. An app whose containers stay as they are is not judged anew: a rule that
-    /// came later keeps nobody from scaling it, or from changing its health checks.
+    /// Rejects changes that violate a run policy. Apps with an unchanged run spec are not rechecked, so a newer rule
+    /// does not block scaling or health check changes.
     pub(super) fn check_run_policies(&self, targets: &Targets) -> Result<(), Rejected> {
         if self.state.run_policies.is_empty() {
             return Ok(());
@@ -86,7 +86,7 @@ impl Changing<'_> {
                 largest.sort_by(|one, other| other.cmp(one));
                 let largest = largest.iter().take(LARGEST_NAMED).map(|(n, app)| format!("{app} {}", shown(rule, *n)));
                 let why = format!(
-                    "its apps would have {} together, and may have {}; the most have {}",
+                    "its apps would use {} in total, and the quota is {}; largest: {}",
                     shown(rule, amount(&after)),
                     shown(rule, limit),
                     largest.collect::<Vec<_>>().join(", ")
@@ -97,7 +97,7 @@ impl Changing<'_> {
     }
 }
 
-/// An amount in the unit that users write.
+/// Formats an amount in the unit used in definitions.
 fn shown(rule: &str, amount: u64) -> String {
     match rule {
         "cpus" => format!("{}.{:03} cpus", amount / 1000, amount % 1000).replace(".000", ""),

@@ -1,4 +1,4 @@
-//! Secrets: set, and removed.
+//! Sets and removes secrets.
 
 use super::Changing;
 use super::deployments::deploy::{Target, Targets};
@@ -38,7 +38,7 @@ impl Changing<'_> {
             let is_job = |it: &AppId| self.state.live_app(it).is_some_and(|it| it.current.spec.policy.is_job());
             targets.jobs.incidental = users.into_iter().filter(is_job).collect();
             self.deploy(targets, force)?;
-            // That of the deployment: its instances have this value.
+            // Use the deployment's version, so that its instances get this value.
             self.state.newest_version
         };
         let value = Arc::new(SecretValue { sealed, by: self.principal.who().to_owned() });
@@ -55,7 +55,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Forgets the oldest values, but none that an app still has.
+    /// Prunes the oldest values, except those that an app still uses.
     fn forget_old_values(&self, secret: &mut Secret) {
         let surplus = secret.values.len().saturating_sub(SECRET_VERSIONS_KEPT);
         if surplus == 0 {
@@ -83,7 +83,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Refuses apps that could not start: a secret of theirs is not there, or not for them.
+    /// Rejects apps that reference a missing or out-of-scope secret.
     pub(super) fn check_secrets(&self, targets: &Targets) -> Result<(), Rejected> {
         for target in &targets.apps {
             let Target::Spec(spec, _) = target else { continue };

@@ -1,4 +1,4 @@
-//! Apps that would be found under one name in Consul: whoever asks for one would get either.
+//! Detects apps that share a Consul service name, which would mix their traffic.
 
 use super::Changing;
 use super::deployments::deploy::{Target, Targets};
@@ -8,8 +8,8 @@ use model::catalog::service_names;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Changing<'_> {
-    /// Tells which apps come to a name that another one has; refuses it where the operator wants that. An app that has
-    /// the name already is not refused for it: it could not be changed any more. One that is scaled comes to none.
+    /// Reports service name conflicts, or rejects them if configured. An app that already has the name is not rejected,
+    /// or it could never be changed again.
     pub(super) fn check_services(&mut self, targets: &Targets) -> Result<(), Rejected> {
         let changed: BTreeSet<&AppId> =
             targets.apps.iter().filter(|it| !it.keeps_definition()).map(Target::app).collect();

@@ -1,4 +1,4 @@
-//! Tokens: made and revoked, by admins and by those who log in and out.
+//! Creates and revokes tokens, including those for login sessions.
 
 use super::Changing;
 use crate::command::{Principal, Rejected};
@@ -10,7 +10,7 @@ use std::sync::Arc;
 impl Changing<'_> {
     pub(super) fn add_token(&mut self, terms: TokenTerms) -> Result<(), Rejected> {
         let TokenTerms { name, sum, role, scope, for_ms, replaces, of_login } = terms;
-        // What is printed and logged for ever has a form, whoever asks.
+        // The name is printed and logged permanently, so validate it for every caller.
         if !Principal::is_name(&name) {
             return Err(Rejected::Nothing);
         }
@@ -19,7 +19,7 @@ impl Changing<'_> {
         let token = Arc::new(Token { name, sum, role, scope, since, by, until, of_login });
         let (good, over): (Vec<_>, Vec<_>) = self.state.tokens().map(Arc::clone).partition(|it| it.holds(since));
         let (mut own, mut others): (Vec<_>, Vec<_>) = good.into_iter().partition(|it| it.name == token.name);
-        // Who logs in is not taken for somebody who was given a token of his name, nor the other way round.
+        // A login must not share a name with an issued token, or the reverse.
         let is_taken = if of_login { own.iter().any(|it| !it.of_login) } else { !replaces && !own.is_empty() };
         if is_taken || self.state.token(sum).is_some_and(|it| it.holds(since)) {
             return Err(Rejected::NameHasToken { name: token.name.clone() });
@@ -59,7 +59,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Tokens that were made for somebody stay: he has not logged in, and may have no other way.
+    /// Ends login sessions. Issued tokens stay valid, since their owner may have no other access.
     pub(super) fn log_out(&mut self, everywhere: bool) -> Result<(), Rejected> {
         let Principal::User { token: Some(sum), .. } = self.principal else { return Err(Rejected::Nothing) };
         let own = self.state.token(sum).filter(|it| it.of_login).map(Arc::clone).ok_or(Rejected::Nothing)?;

@@ -1,7 +1,7 @@
 //! Messages between the scheduler and agents: MessagePack with named fields, in length-prefixed frames.
 
 use super::Pace;
-use super::secrets::{Secrets, told};
+use super::secrets::{Secrets, plaintext};
 use crate::catalog::{Gone, Writer};
 use crate::{
     AppId, AppSpec, CheckResult, ClusterId, End, Evidence, Footprint, Gap, Health, InstanceId, NodeDescription, NodeId,
@@ -221,7 +221,7 @@ pub enum ToAgent {
         #[serde(default)]
         more: bool,
         /// The secrets of instances that have not started yet.
-        #[serde(default, skip_serializing_if = "Vec::is_empty", with = "told")]
+        #[serde(default, skip_serializing_if = "Vec::is_empty", with = "plaintext")]
         secrets: Vec<(InstanceId, Secrets)>,
     },
     /// Asks the agent to open a separate connection to this server and present the ticket. Long responses use it so

@@ -3,7 +3,7 @@
 //! The server sends one [`Question`]. The agent streams responses until it is done or the server disconnects.
 //! Backpressure stops at the agent, so a slow reader affects only its own query.
 
-use super::secrets::told;
+use super::secrets::plaintext;
 use super::{Assignment, Observation};
 use crate::{AppId, Clear, DataSnapshot, InstanceId, PathId, SnapshotName, Stream, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -114,7 +114,7 @@ pub struct ImageQuery {
     /// The image name.
     pub name: String,
     /// Registry credentials as a Docker `config.json`, used in addition to the node's own.
-    #[serde(with = "told::one")]
+    #[serde(with = "plaintext::one")]
     pub login: Option<Clear>,
 }
 

@@ -16,7 +16,7 @@ pub fn hand_over(assignments: &mut [Assignment], secrets: Vec<(InstanceId, Secre
 }
 
 /// The only serialization of plaintext secrets. Used between servers and agents, over TLS.
-pub(crate) mod told {
+pub(crate) mod plaintext {
     use super::{BTreeMap, Clear, InstanceId, Secrets};
     use serde::{Deserialize, Deserializer, Serializer};
     use serde_bytes::ByteBuf;

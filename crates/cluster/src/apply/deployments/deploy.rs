@@ -1,5 +1,4 @@
-//! Deployments: how one is opened for changes of apps and groups, what it takes over from those that it supersedes,
-//! and how it goes from step to step.
+//! Starts deployments, carries over work from superseded ones and advances their steps.
 
 use super::versions::held_at;
 use crate::apply::Changing;
@@ -15,21 +14,21 @@ use model::{
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The label by which an app says how long its deployments may go without progress, in seconds.
+/// The app label that sets the progress deadline of its deployments, in seconds.
 pub const DEADLINE_LABEL: &str = "EKIDEN_DEPLOYMENT_DEADLINE";
 
-/// The label by which an app says whether its failed deployments are rolled back: `true` or `false`.
+/// The app label that sets whether failed deployments are rolled back: `true` or `false`.
 pub const ROLLBACK_LABEL: &str = "EKIDEN_DEPLOYMENT_ROLLBACK";
 
-/// What a deployment makes of one app.
+/// A deployment's target for one app.
 pub(crate) enum Target {
-    /// This content. With a run version: instances that run it stay; without: those of equal content do.
+    /// A new definition. Instances are kept if they have the given run version or, without one, an equal run spec.
     Spec(Box<AppSpec>, Option<Version>),
-    /// What it is, in another number of instances.
+    /// The same definition with another instance count.
     Scaled(AppId, u32),
-    /// The same content, in new instances.
+    /// The same definition with new instances.
     Restart(AppId),
-    /// Nothing: the app goes.
+    /// Remove the app.
     Removed(AppId),
 }
 
@@ -46,26 +45,26 @@ impl Target {
         if let Self::Spec(spec, _) = self { Some(spec) } else { None }
     }
 
-    /// Whether the app keeps its names, its volumes, its ports and what it depends on.
+    /// Returns whether the app's names, volumes, ports and dependencies stay unchanged.
     pub(crate) const fn keeps_definition(&self) -> bool {
         matches!(self, Self::Scaled(..) | Self::Restart(_))
     }
 }
 
-/// What a deployment makes of apps and groups.
+/// A deployment's targets for apps and groups.
 #[derive(Default)]
 pub(crate) struct Targets {
     pub(crate) apps: Vec<Target>,
-    /// Absent: the group goes.
+    /// `None` removes the group.
     pub(crate) groups: Vec<(PathId, Option<GroupSpec>)>,
-    /// They undo what another deployment did: when that fails as well, nobody goes back once more.
+    /// This undoes another deployment, and is not rolled back if it fails too.
     pub(crate) undo: bool,
-    /// Its deployment ends well only when all of the apps run as wanted, also those that are not changed.
+    /// The deployment succeeds only when all apps reach their desired state, including unchanged ones.
     pub(crate) is_order: bool,
     pub(crate) terms: Terms,
-    /// Its app is pinned anew: the pin that it has is not in the way.
+    /// The app is pinned again, so its existing pin does not block the change.
     pub(crate) repins: bool,
-    /// They restore earlier definitions, which runs no job that has already succeeded for them.
+    /// This restores earlier definitions, so jobs that already succeeded for them do not run again.
     pub(crate) is_rollback: bool,
     pub(crate) jobs: JobPlan,
 }
@@ -75,7 +74,7 @@ impl Targets {
         Self { apps, ..Self::default() }
     }
 
-    /// Adds targets in place of any that the same apps have.
+    /// Adds targets, replacing existing ones for the same apps.
     pub(crate) fn replace(&mut self, targets: Vec<Target>) {
         let targets: BTreeMap<AppId, Target> = targets.into_iter().map(|it| (it.app().clone(), it)).collect();
         self.apps.retain(|it| !targets.contains_key(it.app()));
@@ -83,12 +82,12 @@ impl Targets {
     }
 }
 
-/// What a deployment takes over from those that it supersedes.
+/// Work that a deployment inherits from those it supersedes.
 #[derive(Default)]
 pub(crate) struct Inherited {
-    /// Changes that are not done.
+    /// Unfinished changes.
     pub(crate) changes: Vec<(AppId, Change)>,
-    /// What their apps are brought to now; absent: nothing yet.
+    /// The version that each app is currently converging to, if any.
     pub(crate) aims: BTreeMap<AppId, Option<Version>>,
     /// The deployments that hand over their apps and keep observing.
     pub(crate) predecessors: Vec<DeploymentId>,
@@ -141,7 +140,7 @@ impl Changing<'_> {
         active.cloned().ok_or(Rejected::NoDeployment { deployment: id })
     }
 
-    /// Opens a deployment, after the check that nobody else holds its apps.
+    /// Validates the targets and starts a deployment, unless another one locks its apps.
     pub(crate) fn deploy(&mut self, mut targets: Targets, force: bool) -> Result<(), Rejected> {
         self.keep_service_ports(&mut targets);
         self.keep_digests(&mut targets);
@@ -194,7 +193,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Whether a deployment only puts apps to sleep: who wants something of them meanwhile wakes them, and need not wait.
+    /// Returns whether a deployment only suspends apps. Later changes may supersede it without waiting.
     fn is_sleep(&self, holder: DeploymentId) -> bool {
         let sleeps = |app: &AppId| {
             let is_down = self.state.live_app(app).is_some_and(|it| it.current.spec.instances == 0);
@@ -204,7 +203,7 @@ impl Changing<'_> {
         self.state.deployments.get(&holder).is_some_and(|it| it.changes.keys().all(sleeps))
     }
 
-    /// An image of the same name is the same image, until somebody has it looked up again.
+    /// Keeps an image's pinned digest until the name is explicitly resolved again.
     fn keep_digests(&self, targets: &mut Targets) {
         for target in &mut targets.apps {
             let Target::Spec(spec, _) = target else { continue };
@@ -221,22 +220,22 @@ impl Changing<'_> {
         }
     }
 
-    /// What a deployment has still to do: whoever takes over from it does that too, or an accepted change would be
-    /// left half done, with nobody to finish it.
+    /// Returns a deployment's unfinished changes. Its successor must complete them, or an accepted change would stay
+    /// half done.
     pub(crate) fn unfinished(&self, holder: &Deployment) -> Vec<(AppId, Change)> {
         let held = |app: &AppId| self.state.apps.get(app).is_some_and(|app| app.deployment == Some(holder.id));
         let open = holder.changes.iter().filter(|(app, it)| !it.settled && held(app));
         open.map(|(app, it)| (app.clone(), it.clone())).collect()
     }
 
-    /// What the apps that a deployment holds are brought to now.
+    /// Returns the version that each app locked by a deployment is converging to.
     pub(crate) fn aims_of(&self, holder: &Deployment) -> BTreeMap<AppId, Option<Version>> {
         let held = holder.changes.keys().filter_map(|it| self.state.apps.get(it));
         let held = held.filter(|it| it.deployment == Some(holder.id));
         held.map(|it| (it.id.clone(), it.aim().map(|it| it.version))).collect()
     }
 
-    /// In which step each app's turn comes, from 1; removals come first of all.
+    /// Returns each app's step, starting at 1. Removals come before all steps.
     pub(crate) fn steps(
         &self,
         targets: &Targets,
@@ -246,7 +245,7 @@ impl Changing<'_> {
             && target.keeps_definition()
             && carried.iter().all(|(app, _)| app == target.app())
         {
-            // One app that depends on what it did is the only step, and in no circle that it was not in.
+            // A single app with unchanged dependencies needs one step and cannot introduce a cycle.
             return Ok(BTreeMap::from([(target.app().clone(), 1)]));
         }
         let overlay = self.overlay(targets, carried, &targets.jobs.awaited);
@@ -289,8 +288,7 @@ impl Changing<'_> {
         overlay
     }
 
-    /// Whether anything depends on what it did not depend on before: who does not is not held to what others have made
-    /// of the chain that it is in.
+    /// Returns whether the targets change any dependency. Only then is the chain length limit enforced.
     fn changes_chains(&self, targets: &Targets) -> bool {
         let app = |it: &Target| match it {
             Target::Spec(spec, _) => {
@@ -305,8 +303,7 @@ impl Changing<'_> {
         targets.apps.iter().any(app) || targets.groups.iter().any(group)
     }
 
-    /// Opens a deployment for what these targets change, and for what is carried over from others and not changed
-    /// again.
+    /// Starts a deployment for the targets, plus the inherited changes that they do not override.
     pub(crate) fn deploy_as(
         &mut self,
         id: DeploymentId,
@@ -332,7 +329,7 @@ impl Changing<'_> {
             changes.extend(changed.or_else(|| self.bring_again(&app?, &arrival)));
         }
         for (app, change) in &mut changes {
-            // What a job has done is not undone by doing what it did before.
+            // Rerunning a job's previous version would not undo its effects.
             change.runs = targets.jobs.runs.get(app).copied().unwrap_or(change.runs && !undo);
             if let Some(jobs) = targets.jobs.awaited.get(app) {
                 change.awaits_jobs = targets.jobs.unblocks(app);
@@ -343,7 +340,7 @@ impl Changing<'_> {
         self.note_new_volumes(&changes);
         for (app, change) in inherited.changes {
             if let Some(record) = self.state.apps.get(&app).filter(|_| !changes.contains_key(&app)) {
-                // One that is on its way to this very version goes on.
+                // An app that is already converging to this version continues.
                 let held = held_at(record, aims.get(&app));
                 let held = Some(held).filter(|it| it.at != Some(record.current.version));
                 self.change_app(&app, |app| {
@@ -357,13 +354,13 @@ impl Changing<'_> {
             !unmade.contains(path) && self.state.group(path).and_then(|it| it.current()) != spec.as_ref()
         };
         if changes.is_empty() && !groups.iter().any(differs) {
-            // Groups that are but the paths of apps, put back as they were read: nobody has made them by that.
+            // Writing implicit groups back unchanged does not make them explicit.
             groups.retain(|(path, _)| !unmade.contains(path));
         }
         let groups = self.regroup(groups, version);
         number(&mut changes, steps);
         let unchanged = changes.is_empty();
-        // What goes without a trace has no place in the tree's history, and pushes nobody out of it.
+        // Environments are temporary, so they must not push other versions out of the group history.
         let is_apart = |it: &PathId| self.state.environment_of(it).is_some();
         let is_passing =
             changes.keys().all(|it| is_apart(&PathId::from(it))) && groups.iter().all(|(path, _)| is_apart(path));
@@ -397,7 +394,7 @@ impl Changing<'_> {
         if changed || !deployment.groups.is_empty() {
             self.applied.version = Some(version);
         } else if self.applied.version.is_none() {
-            // Where nothing is new, the answer names a version that is there.
+            // If nothing changed, respond with an existing version.
             self.applied.version = self.state.tree.get_max().copied().or(Some(version));
         }
         self.state.active.insert(id);
@@ -408,7 +405,7 @@ impl Changing<'_> {
         }
     }
 
-    /// Goes on to the deployment's next step: the apps whose turn it is are no longer held.
+    /// Advances to the next step and releases the apps in it.
     pub(crate) fn next_step(&mut self, mut deployment: Deployment) -> Arc<Deployment> {
         deployment.step += 1;
         deployment.progress_at = self.now();
@@ -426,11 +423,11 @@ impl Changing<'_> {
                 self.change_app(&app, |app| {
                     app.held = None;
                     if !app.is_job() {
-                        // It may be one again, and goes on with no run of this one.
+                        // If it becomes a job again, it must not resume old runs.
                         app.runs = None;
                     }
                     if replaces {
-                        // What it was till now may have failed; what it is now has not.
+                        // Failures of the previous version do not count against the new one.
                         app.begin_anew();
                     }
                 });
@@ -444,8 +441,8 @@ impl Changing<'_> {
         deployment
     }
 
-    /// How long the deployment may go without progress, and whether it is rolled back then: what the changed apps
-    /// say, the least patient one of those that say something, or the operator.
+    /// Returns the progress deadline and whether to roll back on failure. The strictest app label wins; the cluster
+    /// settings are the default.
     fn patience(&self, changes: &BTreeMap<AppId, Change>) -> (u64, bool) {
         let policies: Vec<&Policy> = changes
             .keys()
@@ -464,14 +461,14 @@ impl Changing<'_> {
         (deadline_ms, said("true") || (self.state.settings.deployment_rollback && !said("false")))
     }
 
-    /// How long a new instance of one of the changed apps must live before it counts, at the longest.
+    /// Returns the longest minimum healthy time among the changed apps.
     fn longest_trial(&self, changes: &BTreeMap<AppId, Change>) -> u64 {
         let apps = changes.keys().filter_map(|it| self.state.apps.get(it));
         apps.map(|it| self.state.min_live_ms(&it.current.spec.policy)).max().unwrap_or(0)
     }
 }
 
-/// Numbers the steps from 1 on, without gaps.
+/// Numbers the steps consecutively from 1.
 fn number(changes: &mut BTreeMap<AppId, Change>, steps: &BTreeMap<AppId, u32>) {
     let of = |app: &AppId| steps.get(app).copied().unwrap_or(1);
     let mut distinct: Vec<u32> = changes.keys().map(of).collect();

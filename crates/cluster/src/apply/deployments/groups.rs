@@ -21,7 +21,7 @@ impl Changing<'_> {
         self.deploy(targets, force)
     }
 
-    /// What an update makes of the apps and groups inside a group.
+    /// Collects the targets for the apps and groups in an update.
     fn collect(&self, update: GroupUpdate, targets: &mut Targets) {
         let GroupUpdate { id, apps, groups, dependencies } = update;
         if let Some(apps) = &apps {
@@ -33,7 +33,7 @@ impl Changing<'_> {
         if let Some(groups) = &groups {
             let given: BTreeSet<&PathId> = groups.iter().map(|it| &it.id).collect();
             let listed = |path: &PathId| given.contains(path) || path.ancestors().any(|it| given.contains(&it));
-            // Whoever says all that is in a group does not know of environments there.
+            // Replacing a group's contents must not remove the environments in it.
             let is_apart = |it: &PathId| self.state.is_apart(&id, it);
             let deeper = self.state.apps_in(&id).filter(|it| !it.removing && it.id.group() != id);
             let deeper = deeper.filter(|it| !is_apart(&PathId::from(&it.id)));
@@ -90,7 +90,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Nothing of a group is left.
+    /// Returns targets that remove a group and its contents.
     pub(crate) fn without(&self, group: &PathId) -> Targets {
         let apps = self.state.apps_in(group).filter(|it| !it.removing);
         let mut targets = Targets::of(apps.map(|it| Target::Removed(it.id.clone())).collect());

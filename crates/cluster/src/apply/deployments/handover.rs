@@ -36,14 +36,14 @@ impl Changing<'_> {
             && apps.any(|it| it.standing.declined && rollout::own_port_conflict(self.state, it).is_some())
     }
 
-    /// Has a deployment only observe its instances until `until`. The caller takes over its apps.
+    /// Makes a deployment only observe its instances until `until`. The caller takes over its apps.
     pub(crate) fn hand_over(&mut self, id: DeploymentId, until: Moment) {
         let Some(deployment) = self.state.deployment(id) else { return };
         let observing = Deployment { observes_until: Some(until), rolls_back: false, ..Deployment::clone(deployment) };
         self.state.deployments.insert(id, Arc::new(observing));
     }
 
-    /// Ends an observing deployment whose instances have lasted.
+    /// Ends an observing deployment whose instances stayed healthy.
     pub(crate) fn finish_observing(&mut self, deployment: &Deployment) {
         let mut done = Deployment { open: 0, ..deployment.clone() };
         for app in deployment.changes.keys() {

@@ -1,8 +1,8 @@
-//! Orders: changes of apps for those who ask once and want to know the end.
+//! Deploy requests: idempotent app changes whose outcome the client waits for.
 //!
-//! An order is carried out once, however often it comes, and its deployment stands for all that was asked for: an app
-//! that is as wanted on paper, and does not run so, is brought there as well, and one that another deployment is bringing
-//! there is that one's.
+//! A repeated request is applied only once. Its deployment covers every app in the request, including those whose
+//! definition is unchanged but that are not running as desired. A request that matches a deployment in progress returns
+//! that deployment.
 
 use super::deploy::{Target, Targets};
 use crate::apply::Changing;
@@ -26,7 +26,7 @@ impl Changing<'_> {
         }
         let targets = apps.into_iter().map(|(spec, _)| Target::Spec(Box::new(spec), None)).collect();
         let mut targets = Targets { terms, groups, is_order: true, ..Targets::of(targets) };
-        // Without them, what is asked for again would differ from what is there.
+        // Normalize first, or a repeated request would differ from the stored definitions.
         self.keep_service_ports(&mut targets);
         self.keep_addresses(&mut targets)?;
         self.sync_release_jobs(&mut targets)?;
@@ -41,7 +41,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// The deployment that is making all of these so already.
+    /// Returns the deployment that is already rolling out all of these targets, if any.
     fn same_under_way(&self, targets: &[Target]) -> Option<DeploymentId> {
         let holder = |it: &Target| self.state.live_app(it.app())?.deployment.filter(|_| !self.is_change(it));
         let first = holder(targets.first()?)?;
@@ -56,7 +56,7 @@ impl Changing<'_> {
             && (state.answered.len() > ONCE_KEPT || oldest.at.plus_ms(ONCE_MS) <= now)
         {
             state.answered.remove(&index);
-            // The name may have been given anew since.
+            // The key may have been reused since.
             if state.lookups.answered.get(&oldest.once.key) == Some(&index) {
                 state.lookups.answered.remove(&oldest.once.key);
             }
@@ -65,15 +65,15 @@ impl Changing<'_> {
 }
 
 impl State {
-    /// What came of a request that bears this name, if it is remembered.
+    /// Returns the result of the earlier request with this idempotency key, if it is still retained.
     pub fn answered(&self, once: Once) -> Option<Answered> {
         let answered = self.answered.get(self.lookups.answered.get(&once.key)?).copied();
         answered.filter(|it| it.at.plus_ms(ONCE_MS) > self.moment)
     }
 
-    /// Whether as many instances as wanted run what is wanted of an app, and nothing else.
+    /// Returns whether an app runs exactly its desired instances on the desired version.
     pub(crate) fn runs_as_wanted(&self, app: &App) -> bool {
-        // As its deployment would judge it.
+        // Evaluate it as a deployment would.
         let turning = App { deployment: Some(DeploymentId::FIRST), held: None, ..app.clone() };
         rollout::is_settled(self, &turning)
     }

@@ -1,8 +1,8 @@
-//! Deployments that are told to do nothing for a while.
+//! Pauses and resumes deployments.
 //!
-//! Its apps are held where they are: nothing is launched or stopped for the change, and what ends by itself is replaced
-//! by what was there before the change, or, where nothing was, by the same. So a new version that fails goes no further,
-//! and no instance is missing meanwhile.
+//! While paused, a deployment launches and stops nothing. Instances that exit are replaced with the previous version,
+//! or with the same one if there is none. A failing new version therefore spreads no further, and capacity is
+//! maintained.
 
 use super::versions::held_at;
 use crate::apply::Changing;
@@ -12,7 +12,7 @@ use model::{App, AppId, Change, Deployment, DeploymentId, Held, Pause};
 use std::sync::Arc;
 
 impl Changing<'_> {
-    /// Holds a deployment where it is; one that is held already stays so.
+    /// Pauses a deployment. Does nothing if it is already paused.
     pub(crate) fn pause(&mut self, id: DeploymentId) -> Result<(), Rejected> {
         let deployment = self.active(id)?;
         if deployment.paused.is_some() {
@@ -30,7 +30,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Lets a deployment go on; the time that it was held does not count against it.
+    /// Resumes a deployment. The pause does not count toward its deadline.
     pub(crate) fn go_on(&mut self, id: DeploymentId) -> Result<(), Rejected> {
         let deployment = self.active(id)?;
         let Some(pause) = &deployment.paused else { return Ok(()) };
@@ -44,7 +44,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// The apps whose turn it is, and that are not done.
+    /// Returns the unfinished apps of the current step.
     fn turning(&self, deployment: &Deployment) -> Vec<(AppId, Change)> {
         let turn = deployment.changes.iter().filter(|(_, it)| it.step == deployment.step && !it.settled);
         let own =
@@ -52,11 +52,11 @@ impl Changing<'_> {
         own.map(|(app, it)| (app.clone(), it.clone())).collect()
     }
 
-    /// Where an app stays while its deployment is paused.
+    /// Returns the version and count that an app keeps while paused.
     fn stay(&self, app: &App, change: &Change) -> Held {
         let there = self.state.kinds(&app.id).filter(|(.., one)| one.is_wanted());
         let n = there.map(|(_, members, _)| members.ids().len() as u32).sum();
-        // A version that was forgotten meanwhile is no loss: none of its instances is left.
+        // A pruned version has no instances left, so it can be skipped.
         let before = change.before.filter(|it| app.versions.contains_key(it));
         Held { at: before.or(held_at(app, None).at).or(app.removing.then_some(app.current.version)), keeps: Some(n) }
     }

@@ -1,15 +1,15 @@
-//! The versions of the tree of groups and apps: groups take their content, and what only forgotten versions need goes.
+//! Version history of the tree of groups and apps.
 
 use crate::apply::Changing;
 use crate::event::Event;
 use model::{Group, GroupSpec, PathId, Version};
 use std::sync::Arc;
 
-/// So many versions of the tree of groups and apps are remembered; Marathon's `zk_max_versions`.
+/// Number of tree versions retained, like Marathon's `zk_max_versions`.
 pub const KEPT_TREE_VERSIONS: usize = 50;
 
 impl Changing<'_> {
-    /// Takes the groups' new content; returns what they were.
+    /// Applies new group definitions and returns the previous ones.
     pub(crate) fn regroup(
         &mut self,
         groups: Vec<(PathId, Option<GroupSpec>)>,
@@ -23,7 +23,7 @@ impl Changing<'_> {
                 continue;
             }
             let mut versions = record.map(|it| it.versions.clone()).unwrap_or_default();
-            // Of those from before the oldest kept version of the tree only the last is in one.
+            // Of the versions before the oldest retained tree version, only the last is still needed.
             let oldest = self.state.tree.get_min().and_then(|it| versions.get_prev(it)).map(|it| *it.0);
             versions = oldest.map_or(versions.clone(), |it| versions.into_iter().filter(|(at, _)| *at >= it).collect());
             if spec.is_none() {
@@ -37,7 +37,7 @@ impl Changing<'_> {
         changed
     }
 
-    /// Remembers a new version of the tree, and forgets what only forgotten ones need.
+    /// Records a new tree version and prunes data that only dropped versions need.
     pub(crate) fn remember_tree(&mut self, version: Version) {
         self.state.tree.insert(version);
         if self.state.tree.len() <= KEPT_TREE_VERSIONS {
@@ -68,7 +68,7 @@ impl Changing<'_> {
         }
     }
 
-    /// Remembers of what is forgotten that it went, for the groups around it that are there.
+    /// Records the removal time of a pruned path on its existing ancestors.
     pub(crate) fn remember_removal(&mut self, path: &PathId, removed: Version) {
         self.state.removals.remove(path);
         for around in path.ancestors().filter(|it| !it.is_root()) {

@@ -1,4 +1,4 @@
-//! Deployments undone: rolled back by a new one, or ended where they stand.
+//! Rolls back and cancels deployments.
 
 use super::deploy::{Inherited, Target, Targets};
 use crate::apply::Changing;
@@ -16,11 +16,12 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// What undoes only what the deployment changes: what it created goes, what it changed gets its old content back,
-    /// and instances that still run that content stay. What another deployment has changed since stays as well.
+    /// Returns the targets that undo a deployment's own changes. Created apps are removed and changed apps get their
+    /// old definition, keeping instances that still run it. Later changes by other deployments are preserved.
     ///
     /// # Errors
-    /// If what it deleted cannot come back, because others have taken its path or its external volume.
+    ///
+    /// Fails if a deleted app cannot be restored because its path or external volume is now taken.
     pub(crate) fn undoing(&self, deployment: &Deployment) -> Result<Targets, Rejected> {
         let id = deployment.id;
         let own = deployment.changes.iter().filter(|(_, it)| !it.carried);
@@ -30,7 +31,7 @@ impl Changing<'_> {
                     && change.to.map_or(it.removing, |to| !it.removing && it.current.version == to)
             };
             let Some(record) = self.state.apps.get(app) else {
-                // It was deleted, and nobody has made a new one.
+                // The app was deleted and not recreated.
                 let grave = self.state.graves.get(app)?.get(&deployment.version)?;
                 let before = grave.versions.get(&change.from?)?;
                 return Some(Target::Spec(Box::new(before.spec.clone()), None));
@@ -39,7 +40,7 @@ impl Changing<'_> {
             Some(match change.from {
                 None => Target::Removed(app.clone()),
                 Some(version) => {
-                    // A version that never started is nothing to go back to.
+                    // Skip versions that never started.
                     let mut earlier = record.versions.range(..=version).rev().map(|(_, it)| it);
                     let released = earlier.find(|it| !record.gate.blocked.contains_key(&it.version));
                     let before = record.versions.get(&version).map(|it| released.unwrap_or(it))?;
@@ -63,18 +64,18 @@ impl Changing<'_> {
         Ok(targets)
     }
 
-    /// Ends the deployment by a new one with these targets.
+    /// Ends the deployment and starts a rollback with these targets.
     pub(crate) fn revert(&mut self, deployment: &Deployment, targets: Targets, by: DeploymentId, outcome: Outcome) {
         let changes: Vec<_> = self.unfinished(deployment).into_iter().filter(|(_, it)| it.carried).collect();
         let inherited = Inherited { aims: self.aims_of(deployment), changes, predecessors: Vec::new() };
         self.end_deployment(deployment.id, outcome);
-        // What was there before had no cycle, unless others have made one since: then there is no order to keep.
+        // The previous state had no cycle. If other changes have added one since, ignore the ordering.
         let steps = self.steps(&targets, &inherited.changes).unwrap_or_default();
         self.deploy_as(by, targets, inherited, &steps);
         self.restore_volumes_removed_by(deployment);
     }
 
-    /// Ends a deployment where it stands: an app that it was removing stays.
+    /// Cancels a deployment without rolling back. Apps that it was removing are kept.
     pub(crate) fn cancel(&mut self, id: DeploymentId) -> Result<(), Rejected> {
         let deployment = self.active(id)?;
         for (app, _) in deployment.changes.iter().filter(|(_, it)| !it.settled) {

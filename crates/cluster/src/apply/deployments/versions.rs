@@ -1,4 +1,4 @@
-//! The versions of an app: what is wanted of it next, which instances run that already, and which old ones are kept.
+//! Creates app versions, matches them to running instances and prunes old ones.
 
 use super::deploy::Target;
 use crate::apply::Changing;
@@ -13,11 +13,11 @@ use model::{
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// So many versions of an app are remembered, besides those its instances run; Marathon's `zk_max_versions`.
+/// Versions retained per app in addition to those in use, like Marathon's `zk_max_versions`.
 pub const KEPT_VERSIONS: usize = 50;
 
 impl Changing<'_> {
-    /// Whether the target is not what is wanted of its app already: only then its deployment is in the way.
+    /// Returns whether the target differs from the app's desired state. Only then does a running deployment block it.
     pub(crate) fn is_change(&self, target: &Target) -> bool {
         let Some(app) = self.state.live_app(target.app()) else { return true };
         match target {
@@ -30,7 +30,7 @@ impl Changing<'_> {
         }
     }
 
-    /// Makes one app's wanted version the target; nothing if it is so already.
+    /// Makes the target an app's desired version. Returns `None` if nothing changes.
     pub(crate) fn retarget(
         &mut self,
         target: Target,
@@ -89,7 +89,7 @@ impl Changing<'_> {
             Some(before) => held_at(before, aims.get(&before.id)),
             None => Held::default(),
         };
-        // One with a schedule runs when it is time, or somebody says so.
+        // A scheduled job runs only on schedule or on request.
         let was_idle = from.is_none() || before.as_ref().is_some_and(|it| it.current.spec.instances == 0);
         let has_schedule = next.spec.policy.labels.contains_key(SCHEDULE_LABEL);
         let runs = next.spec.policy.is_job() && next.spec.instances > 0;
@@ -98,9 +98,9 @@ impl Changing<'_> {
         let id = next.spec.id.clone();
         let level = self.state.level();
         let has_recovered = level >= GROUP_ROLLBACKS && before.as_ref().is_some_and(|it| self.state.has_recovered(it));
-        // Times of its schedule that passed while a job was suspended are not made up for.
+        // Runs missed while a job was suspended are not made up.
         let resumed_at = (level >= JOB_GATES && was_idle && has_schedule).then(|| self.time());
-        // Nobody else shall hold it while it is changed, or all of it is copied.
+        // Drop this reference first, or the change would copy the whole app.
         if before.map(drop).is_some() {
             self.change_app(&id, |app| {
                 if has_recovered {
@@ -143,13 +143,13 @@ impl Changing<'_> {
         Some((id, Change { runs, ..change(from, Some(version), pod, replaces) }))
     }
 
-    /// Has an app brought to what is wanted of it already, where it does not run so: its deployment failed, or was
-    /// cancelled, or what is there is not well. None if it runs so.
+    /// Rolls out an app's desired version again, after a failed or cancelled deployment or when instances are
+    /// unhealthy. Returns `None` if the app has converged.
     pub(crate) fn bring_again(&mut self, id: &AppId, arrival: &Arrival) -> Option<(AppId, Change)> {
         let app = self.state.live_app(id).filter(|it| !self.state.runs_as_wanted(it))?;
         let (version, run) = (app.current.version, app.current.run);
         let last = app.arrivals.get(&version).filter(|it| it.failed == Some(Failing::Failed));
-        // If it fails again, that is taken back which failed in the first place.
+        // If it fails again, roll back to the version before the original failure.
         let from = last.and_then(|it| self.state.deployments.get(&it.deployment)?.changes.get(id)?.from);
         let replaces = self.state.kinds(id).any(|(kind, _, one)| one.is_wanted() && kind.run != run);
         let pod = app.current.spec.run.pod.is_some();
@@ -177,8 +177,8 @@ impl Changing<'_> {
         Some((id.clone(), change))
     }
 
-    /// The run version whose instances are already what the spec wants: the wanted one, or another that still has
-    /// instances. So a return to an earlier version keeps what is left of it.
+    /// Returns the run version that matches `spec`: the desired one, or another that still has instances. A rollback
+    /// thus keeps the remaining old instances.
     fn run_of(&self, app: &App, spec: &AppSpec) -> Option<Version> {
         if app.current.spec.run == spec.run {
             let restart = self.state.settings.restart_on_policy_change && app.current.spec.policy != spec.policy;
@@ -190,7 +190,7 @@ impl Changing<'_> {
         running.into_iter().rev().find(same)
     }
 
-    /// The app's next version; none if nothing changes.
+    /// Returns the app's next version, or `None` if nothing changes.
     fn next_version(before: Option<&App>, mut spec: AppSpec, run: Version, version: Version) -> Option<AppVersion> {
         let Some(app) = before else {
             let patterns = Patterns::default();
@@ -210,7 +210,7 @@ impl Changing<'_> {
         })
     }
 
-    /// Forgets an app's oldest versions beyond those that are kept, but none that is still needed.
+    /// Prunes an app's oldest versions, except those still in use.
     fn forget_old_versions(&mut self, id: &AppId) {
         let Some(app) = self.state.apps.get(id) else { return };
         let Some(surplus) = app.versions.len().checked_sub(KEPT_VERSIONS).filter(|it| *it > 0) else { return };
@@ -237,16 +237,16 @@ impl Changing<'_> {
     }
 }
 
-/// What another definition changes of an app.
+/// How a new definition differs from an app's current one.
 struct Difference {
-    /// Anything but the number of instances.
+    /// Something other than the instance count changed.
     configured: bool,
-    /// The number of instances. As in Marathon, a new definition counts as a new number too; a restart does not.
+    /// The instance count changed. As in Marathon, a new definition also counts, but a restart does not.
     scaled: bool,
 }
 
 impl Difference {
-    /// None: it is what is wanted already.
+    /// Returns `None` if there is no difference.
     fn of(app: &App, spec: &AppSpec, run: Version) -> Option<Self> {
         let old = &app.current;
         let redefined = spec.run != old.spec.run || spec.policy != old.spec.policy;
@@ -256,7 +256,7 @@ impl Difference {
     }
 }
 
-/// What an app stays at until its turn comes: what it is brought to now, and nothing for one that was on its way out.
+/// Returns the version that an app keeps until its step begins: its current target, or none if it was being removed.
 pub(crate) fn held_at(app: &App, aim: Option<&Option<Version>>) -> Held {
     let runnable = if app.is_blocked() { app.gate.fallback } else { Some(app.current.version) };
     let at = if app.removing { None } else { aim.copied().unwrap_or(runnable) };

@@ -34,7 +34,7 @@ impl Changing<'_> {
         }
         for id in deployment.changes.keys() {
             let Some(app) = self.state.live_app(id).filter(|it| it.deployment == Some(deployment.id)) else { continue };
-            // A later change may have given the job another image than the one that this app waits with.
+            // A later change may have given the job a different image from this app's.
             let spec = &app.current.spec;
             let counts = spec.depends_on(&job.id) || spec.run.image == job.current.spec.run.image;
             let Some(mut jobs) = app.awaited_jobs().filter(|it| counts && it.contains(&job.id)).cloned() else {

@@ -1,4 +1,4 @@
-//! Runs of jobs: begun by a deployment or by a schedule, and ended with what became of their instances.
+//! Job runs. A deployment or a schedule starts a run, and its instances' results finish it.
 
 use crate::apply::Changing;
 use crate::event::Event;
@@ -9,37 +9,37 @@ use model::{
 };
 use std::sync::Arc;
 
-/// What became of a try.
+/// The result of one attempt of a run.
 pub(crate) struct Tried {
     pub(crate) outcome: RunOutcome,
-    /// Whether it was one: what could not be started has done nothing, and is started again.
+    /// Whether the container ran. A failed start does not count as an attempt and is retried.
     pub(crate) has_run: bool,
     pub(crate) exit_code: Option<i64>,
     pub(crate) message: String,
 }
 
 impl Tried {
-    /// Somebody ended it.
+    /// An attempt that was stopped.
     pub(crate) const fn stopped(message: String) -> Self {
         Self { outcome: RunOutcome::Stopped, has_run: true, exit_code: None, message }
     }
 
-    /// It failed without an end of its own.
+    /// An attempt that failed without an exit status.
     pub(crate) const fn failed(message: String) -> Self {
         Self { outcome: RunOutcome::Failed, has_run: true, exit_code: None, message }
     }
 }
 
 impl Changing<'_> {
-    /// A deployment has come to a job that it runs. What ran of it gives way, unless it is that very content: then it was
-    /// begun by a deployment from which this one took over.
+    /// Starts a job's run for a deployment. Stops any run in progress, unless it has the same run spec and so was
+    /// started by a superseded deployment.
     pub(crate) fn run_deployed(&mut self, id: &AppId, deployment: DeploymentId) {
         let Some(app) = self.state.live_app(id).map(Arc::clone).filter(|it| it.is_job()) else { return };
         let runs_same = |it: &Version| app.versions.get(it).is_some_and(|it| it.run == app.current.run);
         if app.run().is_some_and(|it| runs_same(&it.version)) {
             return;
         }
-        self.end_run(id, Tried::stopped("another deployment runs it anew".to_owned()));
+        self.end_run(id, Tried::stopped("another deployment restarted it".to_owned()));
         let there = app.instances.iter().filter_map(|it| self.state.instances.get(it));
         let there: Vec<Arc<Instance>> = there.filter(|it| it.is_wanted()).map(Arc::clone).collect();
         for instance in there {
@@ -48,10 +48,11 @@ impl Changing<'_> {
         self.begin_run(id, RunCause::Deployed(deployment));
     }
 
-    /// It is time for a run; whether that is news. Where the one before is still under way, none is begun.
+    /// Handles a scheduled time, skipping the run if the previous one is still in progress. Returns whether the time
+    /// was new.
     pub(crate) fn tick(&mut self, id: &AppId, tick: Timestamp) -> bool {
         let clock = self.time();
-        // Which times there are only the leader says: others may know another calendar.
+        // Only the leader evaluates schedules, because other servers may have different calendar rules.
         let Some(app) = self.state.live_app(id).filter(|it| it.has_schedule() && tick > it.ticked(clock)) else {
             return false;
         };
@@ -64,7 +65,7 @@ impl Changing<'_> {
             if let Some(busy) = busy {
                 let under_way = runs.open.take();
                 runs.begin(RunCause::Scheduled(tick), version, now);
-                let message = format!("run {busy} was still under way");
+                let message = format!("run {busy} was still in progress");
                 runs.end(RunEnd { outcome: RunOutcome::Skipped, at: clock, exit_code: None, message });
                 runs.open = under_way;
             }
@@ -90,7 +91,7 @@ impl Changing<'_> {
         }
     }
 
-    /// The newest of a job's runs is over.
+    /// Emits an event for the job's latest finished run.
     fn tell_last_run(&mut self, id: &AppId) {
         let runs = self.state.apps.get(id).and_then(|it| it.runs.as_ref());
         if let Some(run) = runs.and_then(|it| it.past.back()).cloned() {
@@ -98,7 +99,7 @@ impl Changing<'_> {
         }
     }
 
-    /// An instance has ended, or nobody waits for it any more: where it was a job's, that is what became of a try of its run.
+    /// Records the result of an attempt when a job's instance exits or is abandoned.
     pub(crate) fn end_try(&mut self, instance: &Instance, tried: Tried) {
         let Some(app) = self.state.apps.get(&instance.app).filter(|it| it.is_job()) else { return };
         let Some(run) = app.run().filter(|it| it.instance == Some(instance.id)) else { return };
@@ -116,7 +117,7 @@ impl Changing<'_> {
         }
     }
 
-    /// Ends the run that is under way, and the deployment that waits for it, unless all went well.
+    /// Finishes the current run. Unless it succeeded, fails the deployment that waits for it.
     pub(crate) fn end_run(&mut self, id: &AppId, tried: Tried) {
         let Some(app) = self.state.apps.get(id) else { return };
         let Some(run) = app.run().cloned() else { return };
@@ -143,7 +144,7 @@ impl Changing<'_> {
     }
 }
 
-/// What became of the try of a job whose instance ends so, if it does by itself.
+/// Returns the attempt result for a job instance that exited on its own.
 pub(crate) fn tried(app: &App, instance: &Instance, end: &End, level: u32) -> Option<Tried> {
     if level >= JOB_GATES && end.kind == EndKind::NotStarted && can_never_start(&end.message) {
         return (app.is_job() && instance.goal == Goal::Run).then(|| Tried::failed(end.message.clone()));

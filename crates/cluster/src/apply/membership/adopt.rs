@@ -1,7 +1,7 @@
-//! Containers that no assignment covers become instances of their app again, as they run.
+//! Adoption: turns running orphans back into instances of their app without restarting them.
 //!
-//! Nothing is started for it, and none of them is stopped. What they run is the app's definition from then on, unless it has
-//! got a newer one since: whoever is restored from yesterday goes on with today.
+//! Their definition becomes the app's definition unless the app has a newer one. A cluster restored from an older
+//! backup thus catches up with what is actually running.
 
 use crate::apply::Changing;
 use crate::apply::deployments::deploy::{Target, Targets};
@@ -21,7 +21,7 @@ impl Changing<'_> {
         let newest = adoptions.iter().max_by_key(|it| it.version).ok_or(Rejected::Nothing)?;
         let target = Target::Spec(Box::new(self.definition_with(id, newest, &adoptions)), None);
         if self.is_change(&target) {
-            // To go back would end them.
+            // A rollback would stop the adopted containers.
             let terms = Terms { rolls_back: Some(false), ..Terms::default() };
             let mut targets = Targets { terms, ..Targets::of(vec![target]) };
             // The containers are running, so their release command has already succeeded.
@@ -37,13 +37,13 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Why a container cannot be an instance of the app; nothing if it can.
+    /// Returns why a container cannot be adopted, or `None` if it can.
     fn check_adoptable(&self, id: &AppId, spec: &AppSpec, it: &Adopted) -> Result<Option<String>, Rejected> {
         let (instance, node) = (it.seen.instance, self.node(&it.node)?);
         let orphan = node.orphans.get(&instance).ok_or(Rejected::NoOrphan { instance })?;
         let runs = |it: &InstanceId| self.state.instances.get(it).is_some_and(|it| it.is_running());
         let taken = it.ports.iter().zip(spec.run.host_ports()).find_map(|(port, (_, protocol))| {
-            node.port_holder(*port, protocol).filter(runs).map(|holder| format!("its port {port} is {holder}'s"))
+            node.port_holder(*port, protocol).filter(runs).map(|holder| format!("its port {port} is in use by {holder}"))
         });
         let place = it.reservation.and_then(|it| self.state.reservations.get(&it));
         let is_others = place.is_some_and(|it| {
@@ -52,25 +52,25 @@ impl Changing<'_> {
         Ok(if node.is_lost() {
             Some(format!("node {} is lost", node.id()))
         } else if orphan.doomed {
-            Some("somebody has ordered that it be removed".to_owned())
+            Some("it is marked for removal".to_owned())
         } else if !matches!(it.seen.seen, Seen::Running { .. }) {
-            Some("it does not run".to_owned())
+            Some("it is not running".to_owned())
         } else if orphan.app != id.as_str() || spec.id != *id || it.ports.len() != spec.run.host_ports().count() {
-            Some("what its agent remembers is of something else".to_owned())
+            Some("its agent's saved assignment does not match the container".to_owned())
         } else if is_others || place.and_then(|it| it.holder).as_ref().is_some_and(runs) {
-            Some("its volumes are not its own any more".to_owned())
+            Some("its volumes have been reassigned".to_owned())
         } else {
             taken
         })
     }
 
-    /// What the app is to be: as the newest of them is defined, unless it is newer itself; and as many as ran together.
-    /// What was launched later took the places of some of them, and is not needed beside them.
+    /// Returns the app's definition after adoption: the newest among the orphans and the app. The count covers the
+    /// instances that ran together. Instances launched later were replacements and are not counted.
     fn definition_with(&self, id: &AppId, newest: &Adoption, all: &[Adoption]) -> AppSpec {
         let orphans = || all.iter().flat_map(|it| &it.orphans);
         let (n, last) = (orphans().count(), orphans().map(|it| it.seen.instance).max());
         let Some(app) = self.state.live_app(id) else { return AppSpec { instances: n as u32, ..newest.spec.clone() } };
-        // One that is adopted after others is not the last of them.
+        // Orphans may be adopted in batches, so use the end of the gap if there is one.
         let gap = self.state.gaps.iter().find(|gap| last.is_some_and(|it| gap.has(it)));
         let is_before = |it: InstanceId| gap.map_or(Some(it) < last, |gap| it.index() < gap.until);
         let ran_beside = |it: &&Arc<Instance>| it.is_wanted() && is_before(it.id);
@@ -84,7 +84,7 @@ impl Changing<'_> {
         AppSpec { id: id.clone(), instances, run, policy: newest.spec.policy.clone() }
     }
 
-    /// The app's version whose instances run this. One that nobody knows was there before the wanted one.
+    /// Returns the app version with this run spec. An unknown spec is inserted as an older version.
     fn version_with(&mut self, id: &AppId, version: Timestamp, spec: AppSpec) -> Option<Arc<AppVersion>> {
         let app = self.state.live_app(id)?;
         let known = std::iter::once(&app.current).chain(app.versions.values().rev());
@@ -104,7 +104,7 @@ impl Changing<'_> {
     fn take_in(&mut self, id: &AppId, version: &AppVersion, orphan: Adopted) {
         let Adopted { node, ports, reservation, seen } = orphan;
         let instance = seen.instance;
-        // Nodes that share an engine have it on their lists as well.
+        // Nodes that share a Docker daemon all list the orphan.
         let listed: Vec<Arc<Node>> =
             self.state.nodes.values().filter(|it| it.orphans.contains_key(&instance)).map(Arc::clone).collect();
         for it in listed {

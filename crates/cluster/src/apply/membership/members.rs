@@ -1,4 +1,4 @@
-//! Who belongs to the control plane. The log says it; raft follows, one change after another.
+//! Control plane membership. The state records it, and the Raft configuration follows one change at a time.
 
 use crate::apply::Changing;
 use crate::command::{Principal, Rejected};
@@ -7,7 +7,7 @@ use model::{MEMBERS_MAX, Member};
 use std::collections::BTreeMap;
 
 impl Changing<'_> {
-    /// Gives a number to somebody who is to be a member: each is given once.
+    /// Reserves an ID for a joining server. IDs are never reused.
     pub(crate) fn invite_member(&mut self, id: u64) -> Result<(), Rejected> {
         if self.state.next_member() != Some(id) {
             return Err(Rejected::Nothing);
@@ -19,11 +19,11 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Members come, or are reached elsewhere.
+    /// Adds servers or updates their addresses.
     pub(crate) fn add_members(&mut self, members: BTreeMap<u64, Member>) -> Result<(), Rejected> {
         let there = &self.state.members;
         let news: Vec<_> = members.into_iter().filter(|(id, it)| there.get(id) != Some(it)).collect();
-        // Who founded the cluster is said first, and all at once: to whoever is not in the state raft listens no more.
+        // The initial servers must be recorded first and together, because Raft ignores servers missing from the state.
         if news.is_empty() || (there.is_empty() && self.principal != Principal::Leader) {
             return Err(Rejected::Nothing);
         }
@@ -45,7 +45,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// A member goes for good: what it had acknowledged is not to be counted on, and its number is not given again.
+    /// Removes a server permanently. Its acknowledgements no longer count and its ID is never reused.
     pub(crate) fn remove_member(&mut self, id: u64) -> Result<(), Rejected> {
         if !self.state.members.contains_key(&id) {
             return Err(Rejected::NoMember { member: id });

@@ -1,4 +1,4 @@
-//! Instances that somebody has told to move, and what keeps others where they are.
+//! Requested instance moves, and the conditions that block them.
 
 use crate::apply::Changing;
 use crate::command::Rejected;
@@ -9,21 +9,21 @@ use model::{App, DeploymentId, Instance, InstanceId, Lock, PathId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// What keeps an app's instances where they are, unless their node is drained.
+/// Why an app's instances cannot move, unless their node is drained.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Bond {
-    /// Their volumes are there.
+    /// Their volumes are on the node.
     Volume,
-    /// Somebody holds the app, or has pinned it.
+    /// The app is locked or pinned.
     Lock(Arc<Lock>),
-    /// A deployment is about it.
+    /// A deployment is changing the app.
     Deployment(DeploymentId),
-    /// It may never have more instances than it wants, so that none could serve elsewhere first.
+    /// The app allows no extra instances, so a replacement cannot start first.
     NoSpare,
 }
 
 impl Bond {
-    /// The first thing that keeps an app's instances where they are; absent: nothing does.
+    /// Returns the first blocker for an app, if any.
     pub fn of(state: &State, app: &App) -> Option<Self> {
         let lock = || state.locks_over(&PathId::from(&app.id)).next().map(Arc::clone);
         let has_spare = Moves::of(&app.current, app.n_wanted()).first_launches;
@@ -40,7 +40,7 @@ impl Bond {
 }
 
 impl Changing<'_> {
-    /// Has these instances move, as far as they can, and no others.
+    /// Marks exactly these instances to move, skipping those that cannot.
     pub(crate) fn tell_to_move(&mut self, instances: &[InstanceId]) -> Result<(), Rejected> {
         let told: BTreeSet<InstanceId> = self.state.moving().collect();
         let meant: BTreeSet<InstanceId> = instances.iter().copied().filter(|it| self.can_move(*it)).collect();
@@ -56,7 +56,7 @@ impl Changing<'_> {
         app.is_some_and(|it| Bond::of(self.state, it).is_none()) && !self.state.is_unreachable(instance)
     }
 
-    /// Says of an instance whether it is to move; whether that is new.
+    /// Sets whether an instance should move. Returns whether that changed.
     pub(crate) fn set_moves(&mut self, id: InstanceId, moves: bool) -> bool {
         let is_other = |it: &&Arc<Instance>| it.is_wanted() && it.moves != moves;
         let Some(instance) = self.state.instances.get(&id).filter(is_other).map(Arc::clone) else { return false };

@@ -1,4 +1,4 @@
-//! Nodes: registered, lost, degraded, forgotten; and which of their agents' certificates count.
+//! Node registration, loss, degradation and removal, and revocation of agent certificates.
 
 use crate::apply::Changing;
 use crate::apply::locks::bounded;
@@ -14,8 +14,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl Changing<'_> {
-    /// Takes a node in. Which one it is, its agent's identity says; the name is what it is called by, and only one that
-    /// is not lost is called so.
+    /// Registers a node. The agent's identity identifies it. Its name can be taken over only while it is lost.
     pub(crate) fn register(&mut self, description: NodeDescription) -> Result<(), Rejected> {
         let named = self.state.nodes.get(&description.id).map(Arc::clone);
         let other = named.as_ref().filter(|it| it.description.agent != description.agent);
@@ -30,7 +29,7 @@ impl Changing<'_> {
             return Err(Rejected::Nothing);
         }
         if let Some(other) = other {
-            // Lost, and the name is another's now: it is kept under one that nobody else can have.
+            // Move the lost node to a unique name, freeing its old one.
             let name = format!("{}.{:016x}", other.id(), other.description.agent);
             let displaced = NodeDescription { id: NodeId::new(&name), ..NodeDescription::clone(&other.description) };
             let displaced = Node { description: Arc::new(displaced), ..Node::clone(other) };
@@ -41,7 +40,7 @@ impl Changing<'_> {
                 let node = Node {
                     description: Arc::new(description),
                     status: NodeStatus::Ready,
-                    // Who was away may have been mended meanwhile.
+                    // A node that was lost may have been repaired since.
                     trouble: known.trouble.clone().filter(|_| !known.is_lost()),
                     ..Node::clone(&known)
                 };
@@ -71,7 +70,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Calls a node by another name, with all that is on it.
+    /// Renames a node and updates everything on it.
     fn rename(&mut self, from: &NodeId, node: Node) {
         let to = node.id().clone();
         for id in &node.instances {
@@ -86,7 +85,7 @@ impl Changing<'_> {
                 self.state.reservations.insert(*id, reservation);
             }
         }
-        // What apps remember of it is remembered of the node, not of its name.
+        // Start failure records follow the node, not its name.
         let shun = |it: &&Arc<App>| it.shunned.0.contains_key(from);
         let apps: Vec<App> = self.state.apps.values().filter(shun).map(|it| App::clone(it)).collect();
         for mut app in apps {
@@ -132,7 +131,7 @@ impl Changing<'_> {
             let (time, before) = (self.time(), node.conditions());
             let had = |it: &NodeCondition| before.iter().any(|(kind, _)| kind == it);
             let since = |it| node.wrong_since.get(&it).copied().filter(|_| had(&it)).unwrap_or(time);
-            // What failed to start there has times of its own.
+            // Start failures have their own timestamps.
             let told = after.conditions().into_iter().map(|it| it.0).filter(|it| *it != NodeCondition::StartsFail);
             after.wrong_since = told.map(|it| (it, since(it))).collect();
         }
@@ -140,7 +139,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Closes a node for what is new, and has it emptied where that is meant; or opens it.
+    /// Cordons a node and optionally drains it. `None` uncordons it.
     pub(crate) fn cordon(&mut self, id: &NodeId, terms: Option<CordonTerms>) -> Result<(), Rejected> {
         let node = self.node(id)?;
         if terms.is_none() && node.cordon.is_none() {
@@ -154,7 +153,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Opens a node whose time is over.
+    /// Uncordons a node whose cordon has expired.
     pub(crate) fn expire_cordon(&mut self, id: &NodeId) -> bool {
         let now = self.now();
         let is_over = |it: &&Arc<Node>| it.cordon.as_ref().and_then(|it| it.until).is_some_and(|it| it <= now);
@@ -183,7 +182,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Refuses all certificates that an agent has been given until now.
+    /// Revokes all certificates issued to an agent so far.
     pub(crate) fn revoke(&mut self, agent: u64) {
         let (entry, now) = (self.state.index, self.now());
         self.state.revoked.add(agent, entry, now);

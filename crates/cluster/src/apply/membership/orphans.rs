@@ -1,4 +1,4 @@
-//! Containers that no assignment covers: found, remembered, and removed where somebody says so.
+//! Tracks orphans (containers without an assignment) and removes them on request.
 
 use crate::apply::Changing;
 use crate::command::Rejected;
@@ -11,17 +11,18 @@ use model::{AppId, Footprint, InstanceId, Node, NodeId, Orphan, OrphanReason, St
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// So many orphans of a node are remembered; what is more comes to light when these are gone.
+/// Maximum orphans tracked per node. Further ones appear as these are removed.
 pub const MAX_ORPHANS: usize = 1_000;
 
-/// No longer text of a container's label is kept, bytes: app ids and names of nodes are not longer.
+/// Maximum stored length of a container label. App IDs and node names are never longer.
 const MAX_LABEL_BYTES: usize = 253;
 
-/// So many host ports of one orphan are booked; who is given another one of them cannot start, and is launched again.
+/// Maximum host ports reserved per orphan. An instance that gets one of its other ports fails to start and is
+/// relaunched.
 const MAX_PORTS: usize = 256;
 
 impl State {
-    /// The orphans among the containers that a node's agent cannot place; what is known of them already stays.
+    /// Returns the orphans among a node's unassigned containers, preserving what is already recorded.
     pub fn orphans_among(&self, node: &Node, strangers: &[Stranger]) -> OrdMap<InstanceId, Orphan> {
         let found = strangers.iter().filter_map(|it| Some((it, self.why_orphan(node, it)?))).take(MAX_ORPHANS);
         let orphan = |(it, reason): (&Stranger, OrphanReason)| {
@@ -37,7 +38,7 @@ impl State {
             };
             (it.instance, orphan)
         };
-        // An agent that is told to end one speaks of it no more, until it is removed: it has its ports for so long.
+        // An agent no longer reports an orphan that it is stopping, but its ports stay in use until it is removed.
         let ending = node.orphans.iter().filter(|(_, it)| it.doomed && it.footprint.is_some());
         let mut res: OrdMap<InstanceId, Orphan> = ending.map(|(id, it)| (*id, it.clone())).collect();
         for (id, orphan) in found.map(orphan) {
@@ -48,7 +49,7 @@ impl State {
         res
     }
 
-    /// Which of these have no node in the cluster any more.
+    /// Returns the writers that have no node in the cluster.
     pub fn gone_among(&self, mut writers: BTreeSet<Writer>) -> Gone {
         for node in self.nodes.values() {
             writers.remove(&Writer::Agent(node.description.agent));
@@ -57,10 +58,10 @@ impl State {
         Gone { as_of: self.index, writers }
     }
 
-    /// Why no assignment covers a container on a node's engine; nothing if one does, of this node or of another one that
-    /// has the same engine.
+    /// Returns why a container is an orphan, or `None` if this node or another on the same Docker daemon is responsible
+    /// for it.
     fn why_orphan(&self, node: &Node, it: &Stranger) -> Option<OrphanReason> {
-        // Whoever the instance was given to looks after it, or is given it with the next assignments.
+        // The instance's node already has the assignment or is about to receive it.
         if self.instances.contains_key(&it.instance) {
             return None;
         }
@@ -70,7 +71,7 @@ impl State {
         };
         let reason = match self.nodes.values().find(made_it) {
             Some(maker) if maker.id() == node.id() => OrphanReason::Forgotten,
-            // It is on that node's list too, and told by its agent.
+            // That node's agent lists and reports it too.
             Some(maker) if !maker.is_lost() => return None,
             Some(_) => OrphanReason::NodeLost,
             None => OrphanReason::NodeGone,
@@ -79,7 +80,7 @@ impl State {
         Some(if is_unsaved { OrphanReason::Unsaved } else { reason })
     }
 
-    /// What a node's agent shall do about the orphans that somebody wants removed.
+    /// Returns stop assignments for a node's orphans that are marked for removal.
     pub fn removals_of_orphans<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = Assignment> + 'a {
         node.orphans.iter().filter(|(_, it)| it.doomed).map(|(instance, it)| Assignment {
             instance: *instance,
@@ -99,12 +100,12 @@ impl State {
     }
 }
 
-/// The app of a container whose label names none.
+/// The placeholder for a container without a valid app label.
 fn unknown_app() -> AppId {
     AppId::parse("/unknown").expect("a valid id")
 }
 
-/// What is believed of a footprint: it stood in a label, which anybody can write who makes containers.
+/// Clamps a footprint. It comes from a label, which anyone who can create containers can set.
 fn bounded(footprint: &Footprint, node: &Node) -> Footprint {
     Footprint {
         resources: footprint.resources.at_most(&node.description.capacity),
@@ -118,7 +119,7 @@ fn label(text: &str) -> String {
 }
 
 impl Changing<'_> {
-    /// Takes in which containers on its engine a node's agent has no assignment for: all of them at once.
+    /// Replaces a node's orphans, given the full list of its unassigned containers.
     pub(crate) fn find_strangers(&mut self, id: &NodeId, strangers: &[Stranger]) -> Result<(), Rejected> {
         let node = self.node(id)?;
         let orphans = self.state.orphans_among(&node, strangers);
@@ -129,7 +130,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Has orphans ended and removed: the only way in which one ever is.
+    /// Marks orphans for removal. Nothing else ever removes one.
     pub(crate) fn remove_orphans(&mut self, instances: &[InstanceId]) -> Result<(), Rejected> {
         for instance in instances {
             if !self.state.nodes.values().any(|it| it.orphans.contains_key(instance)) {
@@ -151,7 +152,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// An orphan's container is gone; false if there was none.
+    /// Drops an orphan whose container is gone. Returns `false` if there was none.
     pub(crate) fn forget_orphan(&mut self, id: &NodeId, instance: InstanceId) -> bool {
         let Some(node) = self.state.nodes.get(id).filter(|it| it.orphans.contains_key(&instance)).map(Arc::clone)
         else {

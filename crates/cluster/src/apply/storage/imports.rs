@@ -32,7 +32,7 @@ impl Changing<'_> {
         for old in &previous {
             self.stop_volume_user(old);
             self.set_volume_role(old.id, VolumeRole::Fallback);
-            // If the node takes no instances, placement creates the new volume on another one.
+            // If the node accepts no instances, placement creates the new volume on another one.
             if self.state.nodes.get(&old.node).is_some_and(|it| it.is_open()) {
                 self.add_volume_beside(old);
             }
@@ -154,21 +154,21 @@ impl Changing<'_> {
         self.change_app(id, |app| app.import = Some(Arc::new(import)));
     }
 
-    /// Resets the backoff: failures on other data say nothing about the next instance.
+    /// Resets the backoff, because failures on other data do not predict the next instance.
     fn launch_without_delay(&mut self, id: &AppId) {
         self.change_app(id, App::begin_anew);
         self.event(Event::BackoffReset { app: id.clone() });
     }
 }
 
-/// What an instance on a new volume shows about the import.
+/// The import's progress on one new volume.
 enum Progress {
     Pending,
     Loaded,
     Failed(String),
 }
 
-/// An instance that a user or a deployment stopped is no failure: its replacement continues the import.
+/// An instance stopped by a user or a deployment is not a failure. Its replacement continues the import.
 fn progress(app: &App, instance: &Instance) -> Progress {
     match (instance.goal, &instance.condition) {
         (Goal::Run, Condition::Ended(end)) if end.kind == EndKind::Finished && app.is_job() => Progress::Loaded,

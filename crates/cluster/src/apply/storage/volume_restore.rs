@@ -57,7 +57,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    /// Gives the apps that a rolled-back deployment had removed their volumes again.
+    /// Reattaches the volumes of apps that a rolled-back deployment had removed.
     pub(crate) fn restore_volumes_removed_by(&mut self, deployment: &Deployment) {
         for (id, _) in deployment.changes.iter().filter(|(_, it)| it.to.is_none() && it.settled) {
             let Some(app) = self.state.live_app(id).filter(|it| it.reservations.is_empty()) else { continue };
@@ -94,7 +94,7 @@ impl Changing<'_> {
         Ok(Arc::clone(volume))
     }
 
-    /// The active volumes that must go so that `n_restored` others can be used.
+    /// Returns the active volumes to replace with `n_restored` restored ones.
     fn replaced_volumes(
         &self,
         app: &App,
