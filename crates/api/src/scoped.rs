@@ -1,7 +1,7 @@
-//! The control plane as somebody sees it who may see a part of the cluster.
+//! A view of the control plane that is restricted to a token's scope.
 //!
-//! It stands between every handler and the control plane, so that none can show more than there is for whoever asks: a
-//! route that is added tomorrow is as tight as those of today.
+//! Every handler reaches the control plane through this wrapper, so new routes cannot leak data from outside the
+//! caller's scope.
 
 use cluster::{AppSpec, Applied, Clear, Command, Moment, NodeId, PathId, Principal, Sealed, State, Timestamp};
 use control::{
@@ -19,18 +19,18 @@ use std::future::ready;
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// A control plane, or what there is of it in a scope. A clone is a handle to the same one.
+/// A control plane, optionally restricted to a scope. Clones share state.
 #[derive(Clone)]
 pub(crate) struct Scoped {
     all: Arc<dyn ControlPlane>,
     part: Option<Arc<Part>>,
 }
 
-/// A part of the cluster.
+/// A scope and its cached state.
 #[derive(Debug)]
 struct Part {
     scope: PathId,
-    /// What there was of it last: for who asks again before anything has happened.
+    /// The most recent filtered state, reused until the log index changes.
     last: Mutex<Option<Arc<State>>>,
 }
 
@@ -43,7 +43,7 @@ impl Part {
         }
     }
 
-    /// What happened there; nothing where nothing did.
+    /// Filters events by scope. Returns `None` if none remain.
     fn seen(&self, item: EventItem) -> Option<EventItem> {
         let EventItem::Happened(all) = item else { return Some(item) };
         let events: Vec<_> = all.events.iter().filter_map(|it| it.within(&self.scope)).collect();
@@ -54,7 +54,7 @@ impl Part {
         Some(EventItem::Happened(Arc::new(Happened { index, time, principal: principal.clone(), events })))
     }
 
-    /// The lines of its containers.
+    /// Filters log lines by scope.
     fn lines(&self, answer: LogAnswer) -> LogAnswer {
         let LogAnswer::Lines(mut told) = answer else { return answer };
         let is_in = |it: &LogFrom| self.scope.covers(it.app.as_str());
@@ -64,7 +64,7 @@ impl Part {
         let own: BTreeSet<_> = told.sources.iter().filter(|it| is_in(it)).map(|it| it.source.clone()).collect();
         told.places.retain(|source, _| own.contains(source));
         told.skipped.retain(|it| own.contains(&it.source));
-        // Lines name their sources by place.
+        // Lines refer to their sources by index, so renumber them.
         let mut places = 0..;
         let places: Vec<_> = told.sources.iter().map(|it| if is_in(it) { places.next() } else { None }).collect();
         let place = |it: &LoggedLine| places.get(it.from as usize).copied().flatten();
@@ -75,18 +75,18 @@ impl Part {
 }
 
 impl Scoped {
-    /// All of it.
+    /// Creates an unrestricted view.
     pub(crate) fn new(all: impl ControlPlane) -> Self {
         Self { all: Arc::new(all), part: None }
     }
 
-    /// What there is of it in a scope.
+    /// Returns a view restricted to `scope`.
     pub(crate) fn within(&self, scope: PathId) -> Self {
         Self { all: Arc::clone(&self.all), part: Some(Arc::new(Part { scope, last: Mutex::default() })) }
     }
 
     pub(crate) async fn submit(&self, principal: Principal, command: Command) -> Result<Applied, SubmitError> {
-        // Whether who asks may do it is judged where it is applied.
+        // The state machine authorizes commands when it applies them.
         self.all.submit(principal, command).await
     }
 
@@ -112,7 +112,7 @@ impl Scoped {
 
     pub(crate) fn logs(&self, node: &NodeId, mut query: LogQuery) -> BoxStream<'static, LogAnswer> {
         let Some(part) = self.part.clone() else { return self.all.logs(node, query) };
-        // Of more than the part there is the part.
+        // Narrow a wider group to the scope.
         query.group = query.group.map(|it| if it.covers(part.scope.as_str()) { part.scope.clone() } else { it });
         self.all.logs(node, query).map(move |it| part.lines(it)).boxed()
     }
@@ -135,21 +135,21 @@ impl Scoped {
     }
 
     pub(crate) fn remembered(&self, node: &NodeId) -> BoxStream<'static, OrphanAnswer> {
-        // For those only who may see everything.
+        // Only unscoped callers may see orphans' definitions.
         let is_all = self.part.is_none();
         self.all.remembered(node).filter(move |_| ready(is_all)).boxed()
     }
 
     pub(crate) fn data(&self, node: &NodeId, query: DataQuery) -> BoxStream<'static, DataAnswer> {
         let Some(part) = self.part.clone() else { return self.all.data(node, query) };
-        // Whose data they are the state says, which is a part too; here it is what they are called.
+        // The scoped state already restricts the source app, so only the snapshot's name is checked here.
         let name = match &query {
             DataQuery::List => None,
             DataQuery::Take(it) => Some(&it.name),
             DataQuery::Remove(it) => Some(&it.name),
         };
         if let Some(name) = name.filter(|it| !part.scope.covers(it.as_str())) {
-            let reason = format!("the name {name} is not in the scope {} of who asks", part.scope);
+            let reason = format!("the name {name} is outside the caller's scope {}", part.scope);
             return stream::iter([DataAnswer::Failed { reason }]).boxed();
         }
         let is_seen = move |it: &DataAnswer| match it {
@@ -164,7 +164,7 @@ impl Scoped {
     }
 
     pub(crate) async fn exec(&self, node: &NodeId, query: ExecQuery) -> Result<Conversation, String> {
-        // Which instances there are is known from the state, and that one may be entered by the log.
+        // The scoped state restricts the instances, and a logged command authorizes the exec.
         self.all.exec(node, query).await
     }
 

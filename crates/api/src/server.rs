@@ -1,4 +1,4 @@
-//! How requests arrive: an accept loop with limits that hold before anybody has said who they are.
+//! The HTTP server: an accept loop with limits that apply before authentication.
 
 mod crowd;
 mod plain;
@@ -33,15 +33,15 @@ use tokio_util::task::TaskTracker;
 
 pub use crate::transport::connection::Limits;
 
-/// Who has connected sends his first request within this time.
+/// Time allowed for a new connection to send its first request during shutdown.
 const FIRST_REQUEST: Duration = Duration::from_millis(250);
 
-/// No more wait for being accepted when the listener ends.
+/// Maximum number of pending connections accepted during shutdown.
 const BACKLOG: usize = 4096;
 
-/// What is served.
+/// A request handler.
 pub trait Service: Send + Sync + 'static {
-    /// Answers one request.
+    /// Handles one request.
     fn answer(&self, request: Request<Body>) -> impl Future<Output = Response> + Send;
 }
 
@@ -58,14 +58,14 @@ impl Service for Router {
     }
 }
 
-/// From where requests come.
+/// The sources of incoming connections.
 #[derive(Debug)]
 pub struct Port {
-    /// Where clients connect.
+    /// The listener for clients.
     pub listener: TcpListener,
-    /// What they are shown; they speak in the clear where it is absent.
+    /// The TLS certificate. Without one, the port serves plain HTTP.
     pub certificate: Option<Certificate>,
-    /// Other members, with requests of their own clients.
+    /// Connections from other servers that forward client requests.
     pub members: mpsc::Receiver<FromMember>,
 }
 
@@ -81,10 +81,11 @@ impl From<TcpListener> for Port {
     }
 }
 
-/// Serves HTTP/1.1 until `shutdown`, then lets requests under way finish.
+/// Serves HTTP/1.1 until `shutdown`, then drains the requests in progress.
 ///
 /// # Errors
-/// None of a single connection's: only when the listener itself fails for good.
+///
+/// Fails only if the listener fails permanently, never because of a single connection.
 pub async fn serve(
     port: impl Into<Port>,
     service: impl Service,
@@ -109,8 +110,8 @@ pub async fn serve(
             accepted = listener.accept() => match accepted {
                 Ok((stream, peer)) => (Arrived::Client(stream), peer, CancellationToken::new()),
                 Err(error) => {
-                    // Out of file descriptors, or a client that was gone before it was accepted: neither is for ever.
-                    tracing::warn!(%error, "a connection could not be accepted");
+                    // Transient: out of file descriptors, or the client disconnected before the accept.
+                    tracing::warn!(%error, "cannot accept connection");
                     tokio::time::sleep(Duration::from_millis(50)).await;
                     continue;
                 }
@@ -121,7 +122,8 @@ pub async fn serve(
         };
         door.admit(arrived, peer, ends).await;
     }
-    // Who has connected by now would be reset with the listener, and who connects later is to go elsewhere at once.
+    // Accept the backlog, which closing the listener would reset. Then close it, so that new clients fail over
+    // immediately.
     let listener = listener.into_std()?;
     for stream in listener.incoming().map_while(Result::ok).take(BACKLOG) {
         let ready = stream.set_nonblocking(true).and_then(|()| Ok((stream.peer_addr()?, TcpStream::from_std(stream)?)));
@@ -132,12 +134,12 @@ pub async fn serve(
     drop(listener);
     door.connections.close();
     if tokio::time::timeout(door.limits.drain_timeout, door.connections.wait()).await.is_err() {
-        tracing::info!(left = door.connections.len(), "connections are closed in mid-request");
+        tracing::info!(left = door.connections.len(), "drain timed out; closing connections with requests in progress");
     }
     Ok(())
 }
 
-/// Through which all connections come.
+/// Admits and serves connections.
 struct Door<S> {
     service: Arc<S>,
     limits: Arc<Limits>,
@@ -150,11 +152,11 @@ struct Door<S> {
 }
 
 impl<S: Service> Door<S> {
-    /// Begins to serve who has arrived, as soon as there is room.
+    /// Serves a connection as soon as a slot is free.
     async fn admit(&self, arrived: Arrived, peer: SocketAddr, ends: CancellationToken) {
         let watch = Watch::new();
         let Some(entry) = self.crowd.enter(peer.ip(), watch.clone(), &self.limits) else { return };
-        // Those that had to go for it are about to.
+        // Evicted connections release their slots shortly.
         let slot = tokio::select! {
             biased;
             slot = Arc::clone(&self.slots).acquire_owned() => slot,
@@ -164,7 +166,7 @@ impl<S: Service> Door<S> {
         let (service, limits, shutdown) = (Arc::clone(&self.service), Arc::clone(&self.limits), self.shutdown.clone());
         let certificate = self.certificate.clone();
         self.connections.spawn(async move {
-            // On a task of its own: who is slow to come to speak TLS holds up nobody.
+            // Handshake in the connection's task, so that a slow client cannot block others.
             let opening = tokio::time::timeout(limits.handshake_timeout, open(arrived, certificate));
             let opened = tokio::select! {
                 biased;
@@ -177,24 +179,24 @@ impl<S: Service> Door<S> {
                     let peer = Peer { address: peer, speaks };
                     connection(stream, watch, peer, service, limits, [shutdown, ends]).await;
                 }
-                Err(error) => tracing::debug!(%error, %peer, "a client did not come to speak TLS"),
+                Err(error) => tracing::debug!(%error, %peer, "TLS handshake failed"),
             }
             drop((slot, entry, counted));
         });
     }
 }
 
-/// Waits for what ends a connection, and until who has just connected could have asked: he would be reset, and cannot know
-/// whether he was heard.
+/// Waits for `over`, but at least long enough for a new client to send a request. After a reset, it could not tell
+/// whether the request was processed.
 async fn unless_new(over: impl Future<Output = ()>) {
     let could_have_asked = Instant::now() + FIRST_REQUEST;
     over.await;
     tokio::time::sleep_until(could_have_asked).await;
 }
 
-/// Comes to speak with a client: by TLS where there is a certificate, unless the client knows nothing of it.
+/// Performs the TLS handshake if there is a certificate and the client starts one.
 async fn open(arrived: Arrived, certificate: Option<Certificate>) -> std::io::Result<(Box<dyn Channel>, Speaks)> {
-    /// With this byte a client begins to speak TLS, and none begins a request.
+    /// The first byte of a TLS handshake. No HTTP request starts with it.
     const HANDSHAKE: u8 = 22;
     let stream = match arrived {
         Arrived::Client(stream) => stream,
@@ -240,7 +242,7 @@ async fn connection(
     let mut builder = hyper::server::conn::http1::Builder::new();
     builder
         .timer(TokioTimer::new())
-        // The watch below has the finer clock; this is the net under it.
+        // A backstop: the watch below enforces finer deadlines.
         .header_read_timeout(limits.idle_timeout + limits.head_timeout)
         .max_headers(limits.headers_max)
         .max_buf_size(limits.head_bytes_max);
@@ -253,8 +255,8 @@ async fn connection(
         }
     });
     tokio::pin!(connection, alarm, over);
-    // Serves until the connection ends or has been too slow. The alarm is set anew only where it would come too late: a
-    // request that is answered at once costs the clock nothing.
+    // Serve until the connection closes or times out. The timer is reset only when the deadline moves earlier, so fast
+    // requests do not touch it.
     let mut ending = false;
     loop {
         let served = poll_fn(|cx| {
@@ -277,7 +279,7 @@ async fn connection(
         tokio::select! {
             outcome = served => {
                 if let Some(Err(error)) = outcome {
-                    tracing::debug!(%error, peer = %peer.address, "a connection ended early");
+                    tracing::debug!(%error, peer = %peer.address, "connection closed with an error");
                 }
                 return;
             }

@@ -1,4 +1,4 @@
-//! A snapshot: all that the cluster knows, in one file that people can tell by its head.
+//! The snapshot file format: a readable header followed by the cluster state.
 //!
 //! ```text
 //! Ekiden snapshot 1
@@ -11,9 +11,10 @@
 //! bytes: 18230
 //! sha256: 9f…
 //!
-//! the state in MessagePack, by gzip
+//! <gzip-compressed MessagePack>
 //! ```
-//! The sum is that of everything but its own line. Values of secrets are sealed in it, and the keys are not there.
+//!
+//! The checksum covers everything except its own line. Secret values are encrypted, and the keys are not included.
 
 use cluster::state::level::LEVEL;
 use cluster::{State, Timestamp};
@@ -28,85 +29,85 @@ use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
-/// How the first line begins; the format's number follows.
+/// Start of the first line. The file format version follows.
 const MAGIC: &str = "Ekiden snapshot ";
 const FORMAT: &str = "1";
-/// The head is never longer: a cluster's name has at most 63 characters.
+/// Maximum header size. A cluster name has at most 63 characters.
 const HEAD_BYTES_MAX: usize = 1024;
-/// What names files that are not finished yet begins so.
+/// Prefix of temporary files.
 const UNFINISHED: &str = ".unfinished-";
 
-/// What a snapshot's head says.
+/// A snapshot's header.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Head {
-    /// The cluster's name, as certificates have it.
+    /// The cluster name, as it appears in certificates.
     pub cluster: String,
-    /// The number by which agents know the cluster.
+    /// The cluster ID that agents know.
     pub id: String,
-    /// The level of its formats.
+    /// The state's format version.
     pub level: u32,
-    /// The last entry of the log that is in it.
+    /// The last log index included.
     pub index: u64,
-    /// When it was made, by the clock of the member that did.
+    /// The creation time, by the clock of the server that wrote it.
     pub time: String,
-    /// The version of that member.
+    /// That server's version.
     pub version: String,
 }
 
-/// What was read.
+/// A parsed snapshot.
 #[derive(Clone, Debug)]
 pub struct Snapshot {
-    /// Its head.
+    /// The header.
     pub head: Head,
-    /// All that was known then.
+    /// The cluster state.
     pub state: State,
 }
 
-/// Why a file is no snapshot that can be used.
+/// Why a snapshot cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Damage {
-    /// Something else.
-    #[error("it is no snapshot of Ekiden")]
+    /// The file is not a snapshot.
+    #[error("not an Ekiden snapshot")]
     Foreign,
-    /// A newer program wrote it.
-    #[error("it is of format {format}, and this program reads format {FORMAT}: use a newer version of Ekiden")]
+    /// The file format is too new.
+    #[error("the snapshot has file format {format}, but this binary reads format {FORMAT}; upgrade Ekiden")]
     Format {
-        /// The format that it has.
+        /// The file's format version.
         format: String,
     },
-    /// The end is missing.
-    #[error("it was cut: {there} of its {whole} bytes are there; copy it again")]
+    /// The file is truncated.
+    #[error("the snapshot is truncated ({there} of {whole} bytes); copy it again")]
     Cut {
-        /// Bytes of the state that are there.
+        /// Bytes of state in the file.
         there: usize,
-        /// Bytes that the head promises.
+        /// Bytes of state according to the header.
         whole: usize,
     },
-    /// It is not what was written.
-    #[error("it was damaged or changed: its content has another SHA-256 than its head says")]
+    /// The file is corrupt.
+    #[error("the snapshot is corrupt: its SHA-256 does not match the header")]
     Changed,
-    /// A newer program wrote what is in it.
+    /// The state's format version is too new.
     #[error(
-        "its formats are of level {level}, and this program reads those up to {LEVEL}: use version {version} of Ekiden, or a newer one"
+        "the snapshot has format version {level}, but this binary supports up to {LEVEL}; use Ekiden {version} or \
+         later"
     )]
     Level {
-        /// The level that it has.
+        /// The state's format version.
         level: u32,
         /// The version that wrote it.
         version: String,
     },
-    /// The sum is right, and the content is not.
-    #[error("its content cannot be read: {0}")]
+    /// The checksum matches, but the state cannot be decoded.
+    #[error("cannot decode the snapshot: {0}")]
     Unreadable(String),
 }
 
-/// Writes a snapshot of this state, made at `time` by this version of a member of the cluster with this name. Takes long
-/// where much is known.
+/// Encodes a snapshot. Slow for a large state.
 pub fn write(state: &State, cluster: &str, version: &str, time: Timestamp) -> Vec<u8> {
     let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
-    rmp_serde::encode::write_named(&mut packed, state).expect("a state can be encoded");
-    let body = packed.finish().expect("memory takes all");
+    rmp_serde::encode::write_named(&mut packed, state).expect("the state serializes");
+    let body = packed.finish().expect("writing to memory cannot fail");
     let mut text = format!(
         "{MAGIC}{FORMAT}\ncluster: {cluster}\nid: {}\nlevel: {}\nindex: {}\ntime: {}\nversion: {version}\nbytes: {}\n",
         state.cluster(),
@@ -120,10 +121,11 @@ pub fn write(state: &State, cluster: &str, version: &str, time: Timestamp) -> Ve
     [text.into_bytes(), body].concat()
 }
 
-/// Reads a snapshot, and makes sure that it is what was written.
+/// Decodes a snapshot and verifies its checksum.
 ///
 /// # Errors
-/// What is wrong with it.
+///
+/// Fails if the file is not a snapshot, is corrupt or is too new.
 pub fn read(bytes: &[u8]) -> Result<Snapshot, Damage> {
     let start = &bytes[..bytes.len().min(HEAD_BYTES_MAX)];
     let format = start.strip_prefix(MAGIC.as_bytes()).ok_or(Damage::Foreign)?;
@@ -163,22 +165,22 @@ fn sum(head: &str, body: &[u8]) -> String {
     sum.iter().fold(String::new(), |text, it| text + &format!("{it:02x}"))
 }
 
-/// How much a snapshot has.
+/// A summary of a snapshot's contents.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Content {
-    /// What its head says.
+    /// The header.
     #[serde(flatten)]
     pub head: Head,
-    /// Nodes.
+    /// Number of nodes.
     pub n_nodes: usize,
-    /// Instances of all apps.
+    /// Number of instances.
     pub n_instances: usize,
-    /// Secrets, sealed.
+    /// Number of secrets.
     pub n_secrets: usize,
-    /// Tokens of users.
+    /// Number of API tokens.
     pub n_tokens: usize,
-    /// The apps and pods, by path.
+    /// The apps and pods, sorted by path.
     pub apps: Vec<SavedApp>,
 }
 
@@ -186,16 +188,16 @@ pub struct Content {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SavedApp {
-    /// Its path.
+    /// The app's path.
     pub id: String,
-    /// How many instances it shall have.
+    /// The desired instance count.
     pub instances: u32,
-    /// When it was defined so: its version.
+    /// The definition's version.
     pub version: String,
 }
 
 impl Snapshot {
-    /// Tells what is in it.
+    /// Summarizes the contents.
     pub fn content(&self) -> Content {
         let Self { head, state } = self;
         let apps = state.apps().filter(|it| !it.removing).map(|it| SavedApp {
@@ -214,16 +216,17 @@ impl Snapshot {
     }
 }
 
-/// Writes a file that only its owner reads, so that it is there as a whole or not at all.
+/// Writes a file atomically, readable only by its owner.
 ///
 /// # Errors
-/// Those of the disk; then what was there before is there still.
+///
+/// Fails on I/O errors, which never leave a partial file.
 pub fn keep(file: &Path, bytes: &[u8]) -> io::Result<()> {
-    let name = file.file_name().ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "it names no file"))?;
+    let name = file.file_name().ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "the path has no file name"))?;
     let dir = file.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let unfinished = dir.join(format!("{UNFINISHED}{}", name.to_string_lossy()));
     let write = || {
-        // One that was left by somebody else may be readable by others.
+        // A leftover temporary file may have wider permissions.
         match fs::remove_file(&unfinished) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             _ => {}
@@ -248,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_read_and_its_head_tells_people_what_it_is() {
+    fn round_trips_with_readable_header() {
         let bytes = snapshot();
         let text = String::from_utf8_lossy(&bytes);
         let lines: Vec<&str> = text.lines().take(7).collect();
@@ -268,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_was_cut_or_changed_anywhere_is_refused() {
+    fn rejects_truncated_or_corrupt_snapshot() {
         let whole = snapshot();
         for at in (0..whole.len()).step_by(7).chain(whole.len() - 9..whole.len()) {
             assert!(read(&whole[..at]).is_err(), "cut at {at}");
@@ -283,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_its_owner_s_alone_and_whole() {
+    fn writes_file_atomically_with_owner_only_permissions() {
         let dir = std::env::temp_dir().join(format!("ekiden-snapshot-{}", std::process::id()));
         fs::create_dir_all(&dir).unwrap();
         let file = dir.join("a.snapshot");

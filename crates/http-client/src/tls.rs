@@ -1,8 +1,7 @@
-//! By whom a server is known that is reached by `https`, for the command line and for what members call; and what a
-//! server shows itself.
+//! TLS settings for HTTPS clients (the CLI and servers' outbound requests) and for the API server.
 //!
-//! - `fault`: what was wrong with a server, in words.
-//! - `shown`: the certificate of a server of ours.
+//! - `error`: readable TLS errors.
+//! - `certificate`: the API server's certificate.
 
 mod fault;
 mod shown;
@@ -31,7 +30,7 @@ use tokio_rustls::rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, OtherError, RootCertStore, SignatureScheme, version,
 };
 
-/// Where systems keep the CAs that their administrators trust, those of their own among them.
+/// Locations of the system CA bundle, which includes locally added CAs.
 const SYSTEM: [&str; 4] = [
     "/etc/ssl/certs/ca-certificates.crt",
     "/etc/pki/tls/certs/ca-bundle.crt",
@@ -39,24 +38,24 @@ const SYSTEM: [&str; 4] = [
     "/etc/ssl/cert.pem",
 ];
 
-/// By which CA a server is known.
+/// The CAs to verify a server against.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Trust {
-    /// By those that the system trusts.
+    /// The system's CAs.
     #[default]
     System,
-    /// By those in this file (PEM), and no others.
+    /// Only the CAs in this PEM file.
     File(PathBuf),
-    /// By this one alone, whose certificate the server shows beside its own.
+    /// Only the CA with this fingerprint, which the server includes in its chain.
     Authority(Fingerprint),
 }
 
-/// By what a certificate is known: the first half of its SHA-256, in small letters.
+/// A certificate fingerprint: the first half of its SHA-256, in lowercase hex.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Fingerprint(String);
 
-/// Digits of a fingerprint.
+/// Length of a fingerprint in hex digits.
 const DIGITS: usize = 32;
 
 impl Fingerprint {
@@ -72,12 +71,12 @@ impl Fingerprint {
 impl FromStr for Fingerprint {
     type Err = String;
 
-    /// Reads all of it or its first half, also as `openssl x509 -fingerprint -sha256` prints it.
+    /// Parses a full or half SHA-256, including the output of `openssl x509 -fingerprint -sha256`.
     fn from_str(typed: &str) -> Result<Self, String> {
         let digits = typed.rsplit('=').next().unwrap_or_default().replace([':', ' '], "").to_ascii_lowercase();
         if !(DIGITS..=2 * DIGITS).contains(&digits.len()) || !digits.bytes().all(|it| it.is_ascii_hexdigit()) {
             return Err(format!(
-                "`{typed}` is no fingerprint: it is the SHA-256 of a certificate, {DIGITS} digits of it"
+                "invalid fingerprint `{typed}`; expected at least {DIGITS} hex digits of a certificate's SHA-256"
             ));
         }
         Ok(Self(digits[..DIGITS].to_owned()))
@@ -104,10 +103,11 @@ impl fmt::Display for Fingerprint {
     }
 }
 
-/// Opens connections, plain or by TLS, as the URL says.
+/// Returns a connector for both `http` and `https` URLs.
 ///
 /// # Errors
-/// The file has no CA; what is wrong with it, for people.
+///
+/// Returns a message for the user if the CA file is invalid.
 pub fn connector(
     plain: HttpConnector,
     trust: &Trust,
@@ -121,7 +121,7 @@ pub fn connector(
 pub(crate) fn client_config(trust: &Trust, is_secure: bool) -> Result<ClientConfig, String> {
     let (mut roots, mut authority) = (RootCertStore::empty(), None);
     match trust {
-        // To read them takes longer than most questions.
+        // Loading them takes longer than most requests.
         Trust::System if is_secure => roots = of_system(),
         Trust::System => {}
         Trust::File(file) => roots = of_file(file)?,
@@ -131,7 +131,7 @@ pub(crate) fn client_config(trust: &Trust, is_secure: bool) -> Result<ClientConf
     let servers = Servers { roots, authority, algorithms: provider.signature_verification_algorithms };
     let config = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&version::TLS13, &version::TLS12])
-        .expect("the provider has both")
+        .expect("the provider supports both versions")
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(servers))
         .with_no_client_auth();
@@ -146,7 +146,7 @@ fn of_system() -> RootCertStore {
     let mut roots = RootCertStore::empty();
     let system = SYSTEM.iter().map(Path::new).find(|it| it.exists());
     let found = system.and_then(|it| CertificateDer::pem_file_iter(it).ok());
-    // What a system has that cannot be used is no fault of the one who asks.
+    // Ignore unusable certificates in the system bundle.
     roots.add_parsable_certificates(found.into_iter().flatten().filter_map(Result::ok));
     if roots.is_empty() {
         roots.roots = webpki_roots::TLS_SERVER_ROOTS.to_vec();
@@ -156,20 +156,19 @@ fn of_system() -> RootCertStore {
 
 fn of_file(file: &Path) -> Result<RootCertStore, String> {
     let mut roots = RootCertStore::empty();
-    let wrong = |why: &dyn fmt::Display| format!("{} is no CA: {why}", file.display());
+    let wrong = |why: &dyn fmt::Display| format!("invalid CA file {}: {why}", file.display());
     for it in CertificateDer::pem_file_iter(file).map_err(|err| wrong(&err))? {
         let certificate = it.map_err(|err| wrong(&err))?;
         roots.add(certificate).map_err(|err| wrong(&err))?;
     }
-    if roots.is_empty() { Err(wrong(&"it has no certificate")) } else { Ok(roots) }
+    if roots.is_empty() { Err(wrong(&"it contains no certificate")) } else { Ok(roots) }
 }
 
-/// Takes servers for who they say they are: as the library does it, but an authority may be known by its fingerprint
-/// alone, and of one that is not known it is said which it is.
+/// Standard certificate verification, except that a CA can be pinned by fingerprint and errors identify an unknown CA.
 #[derive(Debug)]
 struct Servers {
     roots: RootCertStore,
-    /// Instead of all others.
+    /// A pinned CA, which replaces `roots`.
     authority: Option<Fingerprint>,
     algorithms: WebPkiSupportedAlgorithms,
 }
@@ -185,7 +184,7 @@ impl ServerCertVerifier for Servers {
     ) -> Result<ServerCertVerified, Error> {
         let mut shown = RootCertStore::empty();
         let roots = if let Some(known) = &self.authority {
-            // A server may have signed its certificate itself.
+            // The certificate may be self-signed.
             if Fingerprint::of(end_entity) == *known {
                 return Ok(ServerCertVerified::assertion());
             }
@@ -238,7 +237,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fingerprints_are_read_as_people_copy_them() {
+    fn parses_common_fingerprint_formats() {
         let whole = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
         let known = Fingerprint::of(&CertificateDer::from(b"abc".to_vec()));
         assert_eq!(known.to_string(), &whole[..32]);

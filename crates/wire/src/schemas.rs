@@ -1,4 +1,4 @@
-//! JSON schemas of what is answered and of what is read, made from the types of [`crate::v2`] and [`crate::v3`].
+//! JSON schemas of requests and responses, derived from the types in [`crate::v2`] and [`crate::v3`].
 
 use crate::limits;
 use crate::v2::{App, Pod};
@@ -8,44 +8,44 @@ use schemars::generate::{SchemaGenerator, SchemaSettings};
 use schemars::transform::{RecursiveTransform, Transform};
 use serde_json::{Map, Value, json};
 
-/// A schema, to be made once the generator is there.
+/// A schema that is generated lazily.
 #[derive(Clone, Copy, Debug)]
 pub enum Schema {
-    /// A type's own.
+    /// The schema of one type.
     Of(fn(&mut SchemaGenerator) -> schemars::Schema),
     /// One of two types.
     Either(fn(&mut SchemaGenerator) -> schemars::Schema, fn(&mut SchemaGenerator) -> schemars::Schema),
-    /// A text of any form.
+    /// Any string.
     Text,
-    /// An object of any form.
+    /// Any object.
     Object,
-    /// An app's definition, as users write it.
+    /// An app definition in a request.
     Definition,
-    /// Part of one.
+    /// A partial app definition.
     Update,
-    /// Several parts, each with an id.
+    /// A list of partial definitions, each with an ID.
     Updates,
-    /// A group's new content.
+    /// A group update.
     Group,
-    /// A pod's definition, as users write it.
+    /// A pod definition in a request.
     Pod,
-    /// What `POST /v3/deploy` takes.
+    /// The body of `POST /v3/deploy`.
     Deploy,
 }
 
 impl Schema {
-    /// The schema of a type that is printed.
+    /// Returns the schema of a response type.
     pub const fn of<T: JsonSchema>() -> Self {
         Self::Of(SchemaGenerator::subschema_for::<T>)
     }
 
-    /// The schema of an answer that is of one type or of the other.
+    /// Returns the schema of a response that has one of two types.
     pub const fn either<T: JsonSchema, U: JsonSchema>() -> Self {
         Self::Either(SchemaGenerator::subschema_for::<T>, SchemaGenerator::subschema_for::<U>)
     }
 }
 
-/// The schemas of a document, each under its name.
+/// The named schemas of a document.
 pub struct Schemas {
     generator: SchemaGenerator,
     written: Map<String, Value>,
@@ -57,7 +57,7 @@ impl Schemas {
         Self { generator: settings.with_transform(RecursiveTransform(tidy)).into_generator(), written: Map::new() }
     }
 
-    /// Makes sure that a schema is in the document, and returns what stands for it.
+    /// Adds a schema to the document if needed, and returns it or a reference to it.
     pub fn add(&mut self, schema: Schema) -> Value {
         match schema {
             Schema::Of(make) => {
@@ -94,7 +94,7 @@ impl Schemas {
         json!({ "$ref": format!("#/components/schemas/{name}") })
     }
 
-    /// All schemas that others refer to.
+    /// Returns all referenced schemas.
     pub fn into_definitions(mut self) -> Map<String, Value> {
         let mut definitions = self.generator.take_definitions(true);
         definitions.extend(self.written);
@@ -102,7 +102,7 @@ impl Schemas {
     }
 }
 
-/// Takes out what is not so: absent fields are left out and never `null`, and lists of nothing are empty.
+/// Corrects generated schemas: absent fields are omitted, not `null`, and lists of the unit type are always empty.
 fn tidy(schema: &mut schemars::Schema) {
     schema.remove("nullable");
     for bound in ["minimum", "maximum", "default"] {
@@ -121,7 +121,7 @@ fn tidy(schema: &mut schemars::Schema) {
     }
 }
 
-/// An app's definition as users write it: what is printed, of which nothing but the id has to be given.
+/// Returns the request schema of an app: the response schema, with every field except the ID optional.
 fn definition(needs_id: bool) -> Value {
     let settings = SchemaSettings::openapi3().for_serialize().with(|it| {
         it.meta_schema = None;
@@ -132,8 +132,8 @@ fn definition(needs_id: bool) -> Value {
         fields.remove("versionInfo");
     }
     schema["title"] = (if needs_id { "AppDefinition" } else { "AppUpdate" }).into();
-    schema["description"] = "An app's definition. Fields that are not given have their defaults; the older dialect of \
-                             Marathon, with `ports`, `uris` and `container.docker.network`, is read as well."
+    schema["description"] = "An app definition. Omitted fields take their defaults. Marathon's legacy fields `ports`, `uris` and \
+             `container.docker.network` are also accepted."
         .into();
     schema["example"] = json!({
         "id": "/pay/api",
@@ -156,14 +156,14 @@ fn definition(needs_id: bool) -> Value {
     schema
 }
 
-/// A type's schema, of which nothing has to be given.
+/// Returns a type's schema with all fields optional.
 fn without_required<T: JsonSchema>(settings: SchemaSettings) -> Value {
     let mut schema = settings.with_transform(RecursiveTransform(tidy)).into_generator().into_root_schema_for::<T>();
     RecursiveTransform(|it: &mut schemars::Schema| drop(it.remove("required"))).transform(&mut schema);
     schema.to_value()
 }
 
-/// A pod's definition as users write it.
+/// Returns the request schema of a pod.
 fn pod() -> Value {
     let settings = SchemaSettings::openapi3().for_serialize().with(|it| {
         it.meta_schema = None;
@@ -187,17 +187,17 @@ fn pod() -> Value {
     schema
 }
 
-/// What `POST /v3/deploy` takes.
+/// Returns the request schema of `POST /v3/deploy`.
 fn deploy(app: &Value, update: &Value, git: &Value, ci: &Value) -> Value {
     let text = |what: &str| json!({ "type": "string", "description": what });
     let patch = json!({
         "type": "object",
-        "description": "A change of an app that is there.",
+        "description": "A change to an existing app.",
         "properties": {
-            "id": text("The app."),
-            "set": { "allOf": [update], "description": "A merge patch of its definition: null unsets a field." },
-            "image": text("Its new image: the same as `set.container.docker.image`."),
-            "version": text("The version that it must have."),
+            "id": text("The app's ID."),
+            "set": { "allOf": [update], "description": "A merge patch for the definition; null unsets a field." },
+            "image": text("The new image. Shorthand for `set.container.docker.image`."),
+            "version": text("The expected current version."),
         },
         "required": ["id"],
     });
@@ -208,15 +208,16 @@ fn deploy(app: &Value, update: &Value, git: &Value, ci: &Value) -> Value {
             "apps": {
                 "type": "array",
                 "items": { "anyOf": [app, patch] },
-                "description": "Each app, whole or as a patch.",
+                "description": "Complete app definitions or patches.",
             },
-            "force": { "type": "boolean", "description": "Take over from deployments that hold one of the apps." },
-            "comment": text("Why."),
-            "deadline": text("It has failed when it makes no progress for so long: `30s`, `10m`; `0` waits for ever."),
-            "rollback": { "type": "boolean", "description": "Whether it is rolled back when it has failed." },
-            "plan": text("The token of a plan: it is done only if that is still what would be done."),
-            "git": { "allOf": [git], "description": "The commit that it was made of." },
-            "ci": { "allOf": [ci], "description": "The build that it was made by." },
+            "force": { "type": "boolean", "description": "Supersede deployments that lock any of the apps." },
+            "comment": text("The reason for the change."),
+            "deadline": text("Fail if there is no progress for this duration, such as `30s` or `10m`. `0` disables the \
+                     deadline."),
+            "rollback": { "type": "boolean", "description": "Roll back automatically on failure." },
+            "plan": text("A plan token. The request is rejected if the plan is stale."),
+            "git": { "allOf": [git], "description": "The source commit." },
+            "ci": { "allOf": [ci], "description": "The CI build." },
         },
         "required": ["apps"],
         "example": { "apps": [{ "id": "/pay/api", "image": "nginx:1.25" }], "git": { "sha": "4be1a0" } },
@@ -225,7 +226,7 @@ fn deploy(app: &Value, update: &Value, git: &Value, ci: &Value) -> Value {
     schema
 }
 
-/// A group's new content as users write it; `version` and `scaleBy` stand alone.
+/// Returns the request schema of a group. `version` and `scaleBy` exclude the other fields.
 fn group(app: Value) -> Value {
     let of = |items: Value| json!({ "type": "array", "items": items });
     let mut schema = json!({
@@ -245,7 +246,7 @@ fn group(app: Value) -> Value {
     schema
 }
 
-/// Says of each list, map and text of a definition how long it may be, as [`limits`] has it.
+/// Adds the size limits from [`limits`] to each list, map and string.
 fn add_limits(schema: &mut Value) {
     let Some(fields) = schema.get_mut("properties").and_then(Value::as_object_mut) else { return };
     for (name, field) in fields {
@@ -253,8 +254,7 @@ fn add_limits(schema: &mut Value) {
     }
 }
 
-/// Tells limits in words, for those who read; programs that try out all that a document allows would send little else
-/// than lists of thousands of items.
+/// Moves limits into descriptions. Otherwise, schema-based fuzzers would mostly generate lists with thousands of items.
 fn limits_in_words(mut schema: Value) -> Value {
     let words = [("maxItems", "items"), ("maxProperties", "entries"), ("maxLength", "bytes")];
     if let Some(fields) = schema.as_object_mut() {
@@ -282,7 +282,7 @@ fn add_limits_of(name: &str, field: &mut Value) {
                 add_limits_of(name, items);
             }
         }
-        // Characters; the limit is of bytes, of which each has one or more.
+        // `maxLength` counts characters, so the byte limit is an upper bound.
         Some("string") if field.get("enum").is_none() => field["maxLength"] = limits::text_bytes_max(name).into(),
         Some("object") if field["additionalProperties"]["type"] == "string" => {
             field["maxProperties"] = limits::ENTRIES_MAX.into();
@@ -292,10 +292,10 @@ fn add_limits_of(name: &str, field: &mut Value) {
     }
 }
 
-/// The draft of JSON Schema that Marathon's users validate with.
+/// The JSON Schema draft that Marathon users validate with.
 const DRAFT: &str = "http://json-schema.org/draft-04/schema#";
 
-/// The JSON Schema of an app's definition, draft 4.
+/// Returns the JSON Schema (draft 4) of an app definition.
 pub fn app_schema() -> Value {
     let mut schema = definition(true);
     schema["$schema"] = DRAFT.into();
@@ -305,7 +305,7 @@ pub fn app_schema() -> Value {
     schema
 }
 
-/// The JSON Schema of a group, draft 4.
+/// Returns the JSON Schema (draft 4) of a group.
 pub fn group_schema() -> Value {
     let mut app = app_schema();
     if let Some(app) = app.as_object_mut() {
@@ -318,13 +318,13 @@ pub fn group_schema() -> Value {
         "description": "Apps and groups under one path.",
         "type": "object",
         "properties": {
-            "id": path("The group's path; one that does not begin with a slash is below the enclosing group."),
-            "apps": { "type": "array", "items": { "$ref": "#/definitions/app" }, "description": "Its own apps." },
-            "groups": { "type": "array", "items": { "$ref": "#" }, "description": "The groups in it." },
+            "id": path("The group's path. Without a leading slash, it is relative to the parent group."),
+            "apps": { "type": "array", "items": { "$ref": "#/definitions/app" }, "description": "The apps directly in this group." },
+            "groups": { "type": "array", "items": { "$ref": "#" }, "description": "The subgroups." },
             "dependencies": {
                 "type": "array",
                 "items": path("The path of an app or a group."),
-                "description": "What has to run before it.",
+                "description": "Apps and groups that must start first.",
             },
         },
         "required": ["id"],

@@ -1,28 +1,27 @@
-//! Points in time as Marathon prints them: `yyyy-MM-dd'T'HH:mm:ss.SSS'Z'`, UTC, always three decimals; and durations as
-//! people write them.
+//! Timestamps in Marathon's format (`yyyy-MM-dd'T'HH:mm:ss.SSS'Z'`, UTC), and human-readable durations.
 
 use cluster::Timestamp;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-/// A time that is given in seconds since the Unix epoch, as it is written.
+/// Formats a Unix time in seconds.
 pub fn of_seconds(seconds: u64) -> String {
     print(Timestamp(seconds.saturating_mul(1000)))
 }
 
-/// Prints a moment. One beyond the year 9999 is printed as the last before it.
+/// Formats a timestamp, clamped to the end of the year 9999.
 pub fn print(time: Timestamp) -> String {
     time.to_string()
 }
 
-/// Reads a moment as [`print()`] writes it; decimals may be absent or one to three. `None` for anything else.
+/// Parses the format of [`print()`], with zero to three decimals.
 pub fn parse(text: &str) -> Option<Timestamp> {
     text.parse().ok()
 }
 
 const NANOS_PER_MILLI: u64 = 1_000_000;
 
-/// Prints a moment, nanoseconds since 1970, with nine decimals.
+/// Formats a Unix time in nanoseconds, with nine decimals.
 pub fn print_nanos(ns: u64) -> String {
     let mut text = print(Timestamp(ns / NANOS_PER_MILLI));
     text.truncate(text.trim_end_matches('Z').len());
@@ -30,7 +29,7 @@ pub fn print_nanos(ns: u64) -> String {
     text
 }
 
-/// Reads a moment as [`print_nanos`] writes it, with up to nine decimals. `None` for anything else.
+/// Parses the format of [`print_nanos`], with up to nine decimals.
 pub fn parse_nanos(text: &str) -> Option<u64> {
     let (seconds, decimals) = match text.strip_suffix('Z')?.split_once('.') {
         Some(parts) => parts,
@@ -43,12 +42,13 @@ pub fn parse_nanos(text: &str) -> Option<u64> {
     parse(&format!("{seconds}Z"))?.0.checked_mul(NANOS_PER_MILLI)?.checked_add(nanos)
 }
 
-/// Reads `90s`, `10m`, `1h30m`, `2d` or a bare number of seconds.
+/// Parses `90s`, `10m`, `1h30m`, `2d` or a bare number of seconds.
 ///
 /// # Errors
-/// It is none, in words for whoever wrote it.
+///
+/// Returns a message for the user if the duration is invalid.
 pub fn parse_duration(typed: &str) -> Result<Duration, String> {
-    let wrong = || format!("`{typed}` is no duration: write 90s, 10m or 1h30m");
+    let wrong = || format!("invalid duration `{typed}`; use a value such as 90s, 10m or 1h30m");
     if let Ok(seconds) = typed.parse() {
         return Ok(Duration::from_secs(seconds));
     }
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_are_read_as_people_write_them() {
+    fn parses_durations() {
         let read = |it| parse_duration(it).map(|it| it.as_millis());
         assert_eq!(read("90"), Ok(90_000));
         assert_eq!(read("90s"), Ok(90_000));
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn nanoseconds_are_printed_and_read() {
+    fn nanosecond_timestamps_round_trip() {
         for (text, ns) in [
             ("2026-11-28T12:00:00.123456789Z", 1_795_867_200_123_456_789),
             ("2026-11-28T12:00:00.000000000Z", 1_795_867_200_000_000_000),

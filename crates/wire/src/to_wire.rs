@@ -1,4 +1,5 @@
-//! From the cluster's types to Marathon's: prints the dialect of 1.5 and later, all defaults filled in.
+//! Converts cluster types to wire types. `/v2` output uses the format of Marathon 1.5 and later, with all defaults
+//! filled in.
 
 mod app;
 mod data;

@@ -1,7 +1,6 @@
-//! What instances used, on whichever nodes they are or were, put together.
+//! Collects and aggregates resource usage across nodes.
 //!
-//! Each node's agent has the last hour of its own instances; who is asked, what all of them used together, and what is
-//! missing of it is said here.
+//! Each agent keeps the last hour of samples for its own instances.
 
 use crate::scoped::Scoped;
 use cluster::NodeId;
@@ -11,22 +10,22 @@ use model::protocol::{InstanceUse, MEASURED_EVERY_MS, StatsAnswer, StatsQuery, U
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// So many agents are asked at once; the others wait for their turn, some milliseconds.
+/// Number of agents queried concurrently.
 const ASKED_AT_ONCE: usize = 64;
 
-/// An agent that has not told all in this time is left out, and that is said.
+/// Timeout per agent. Agents that exceed it are reported as failed.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(5);
 
-/// What all nodes told.
+/// The responses of all nodes.
 #[derive(Debug, Default)]
 pub(crate) struct Gathered {
-    /// By node, and there by instance.
+    /// Sorted by node, then by instance.
     pub(crate) used: Vec<(NodeId, InstanceUse)>,
-    /// Nodes that did not tell, or not all, and why.
+    /// Nodes with missing or incomplete responses, and the reason.
     pub(crate) failed: Vec<(NodeId, String)>,
 }
 
-/// Asks these nodes.
+/// Queries these nodes.
 pub(crate) async fn gather(control: &Scoped, nodes: Vec<NodeId>, query: &StatsQuery) -> Gathered {
     let ask = |node: NodeId| async move {
         let mut answers = control.stats(&node, query.clone());
@@ -41,7 +40,7 @@ pub(crate) async fn gather(control: &Scoped, nodes: Vec<NodeId>, query: &StatsQu
             }
         });
         if told.await.is_err() {
-            failed = Some(format!("it did not answer within {} s", ANSWERED_WITHIN.as_secs()));
+            failed = Some(format!("no response within {} s", ANSWERED_WITHIN.as_secs()));
         }
         (node, used, failed)
     };
@@ -55,22 +54,22 @@ pub(crate) async fn gather(control: &Scoped, nodes: Vec<NodeId>, query: &StatsQu
     gathered
 }
 
-/// What several instances used together, as one value.
+/// The total usage of several instances at one point in time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Together {
-    /// So many instances were measured.
+    /// Number of instances sampled.
     pub(crate) instances: u32,
-    /// So many ended without being told to.
+    /// Number of instances that exited unexpectedly.
     pub(crate) failures: u32,
-    /// What they ask for, thousandths of a core.
+    /// Requested CPU, in millicores.
     pub(crate) cpu_milli: u64,
-    /// What they may have; none where one of them may have as much as there is.
+    /// Total memory limit. `None` if any instance is unlimited.
     pub(crate) memory_limit_bytes: Option<u64>,
-    /// What they used; of the time of waiting it is the longest.
+    /// Total usage, except that CPU wait time is the maximum.
     pub(crate) used: Usage<Option<u64>>,
 }
 
-/// What all of them used together, value by value.
+/// Sums the usage of all instances for each data point.
 pub(crate) fn together(all: &[(NodeId, InstanceUse)], query: &StatsQuery) -> Vec<Together> {
     let mut values = vec![Together::default(); query.count as usize];
     for (_, it) in all {
@@ -101,12 +100,12 @@ pub(crate) fn together(all: &[(NodeId, InstanceUse)], query: &StatsQuery) -> Vec
     values
 }
 
-/// Which value a measurement is in.
+/// Returns the index of the data point that contains a sample.
 fn value_at(measurement: u64, query: &StatsQuery) -> Option<usize> {
     Some((measurement.checked_sub(query.first)? / u64::from(query.step)) as usize)
 }
 
-/// One value of each row; nothing where a row has none.
+/// Returns the value of each series at this index.
 pub(crate) fn value_of(used: &Usage<Vec<Option<u64>>>, at: usize) -> Usage<Option<u64>> {
     let value = |row: &Vec<Option<u64>>| row.get(at).copied().flatten();
     Usage {

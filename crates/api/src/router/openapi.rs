@@ -207,7 +207,7 @@ pub(crate) fn help() -> &'static str {
              {{ font-family: sans-serif; margin: 2em; }}\ntable {{ border-collapse: collapse; }}\ntd \
              {{ padding: .2em 1em .2em 0; vertical-align: top; }}\n</style></head>\n<body>\n<h1>Ekiden \
              {}</h1>\n<p>The Marathon-compatible API is under <code>/v2</code> and the native API under \
-             <code>/v3</code>. The same for machines: <a href=\"/v3/openapi.json\">OpenAPI</a>; the JSON schemas of \
+             <code>/v3</code>. Machine-readable: <a href=\"/v3/openapi.json\">OpenAPI</a> and the JSON schemas of \
              <a href=\"/v2/schemas/app\">apps</a> and <a \
              href=\"/v2/schemas/group\">groups</a>.</p>\n<table>\n{rows}</table>\n</body>\n</html>\n",
             env!("CARGO_PKG_VERSION")

@@ -1,7 +1,7 @@
-//! Every route, and what is done there.
+//! The route table and the router.
 //!
-//! An app's id is a path of its own, so routes are matched here and not by a general router: `{id}`, `{group}` and
-//! `{page}` take as many segments as there are, and what follows them is recognised from the end.
+//! App IDs contain slashes, so a general-purpose router does not fit. `{id}`, `{group}` and `{page}` match any number
+//! of segments, and the rest of the route is matched from the end.
 
 use crate::transport::error::{Error, Missing};
 use http::Method;
@@ -10,17 +10,18 @@ use std::sync::LazyLock;
 /// One route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Route {
-    /// The method, in capitals. `HEAD` is answered wherever `GET` is.
+    /// The method in upper case. `GET` routes also serve `HEAD`.
     pub method: &'static str,
-    /// The path; `{id}`, `{group}` and `{page}` stand for one or more segments, other names for exactly one.
+    /// The path template. `{id}`, `{group}` and `{page}` match one or more segments; other parameters match exactly
+    /// one.
     pub path: &'static str,
-    /// What is done.
+    /// The endpoint that handles the route.
     pub endpoint: Endpoint,
 }
 
-/// What the API can do.
+/// An API operation. Variant names are published as OpenAPI operation IDs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the table of routes says what each one is")]
+#[expect(missing_docs, reason = "the route table documents each variant")]
 pub enum Endpoint {
     AppCreate,
     AppDelete,
@@ -173,7 +174,7 @@ const fn route(method: &'static str, path: &'static str, endpoint: Endpoint) -> 
     Route { method, path, endpoint }
 }
 
-/// Every route. Of those that match a path, the first with the request's method counts.
+/// All routes. The first that matches the path and the method is used.
 pub const ROUTES: &[Route] = &[
     route("GET", "/", Endpoint::Root),
     route("GET", "/ui", Endpoint::UiPage),
@@ -336,24 +337,25 @@ pub const ROUTES: &[Route] = &[
     route("GET", "/v3/stats", Endpoint::Stats),
 ];
 
-/// Whether a path is one of Ekiden's own, and not Marathon's.
+/// Returns whether a path belongs to the native `/v3` API.
 pub(crate) fn is_own(path: &str) -> bool {
     path.trim_start_matches('/').split('/').next() == Some("v3")
 }
 
-/// What the names in a route's path stand for.
+/// Path parameters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Params {
-    /// The segments of `{id}`, `{group}` or `{page}`, joined by slashes; empty where the route has none.
+    /// The value of `{id}`, `{group}` or `{page}`. Empty if the route has none.
     pub path: String,
-    /// What the other name stands for; empty where the route has none.
+    /// The value of the single-segment parameter. Empty if the route has none.
     pub name: String,
 }
 
-/// Finds the route of a path.
+/// Finds the route for a request.
 ///
 /// # Errors
-/// There is none, or none with this method.
+///
+/// Fails if no route matches the path, or none matches the method.
 pub fn find(method: &Method, segments: &[String]) -> Result<(&'static Route, Params), Error> {
     let method = if method == Method::HEAD { "GET" } else { method.as_str() };
     let parts = parts(segments);
@@ -374,8 +376,8 @@ pub fn find(method: &Method, segments: &[String]) -> Result<(&'static Route, Par
     Err(Error::Method { allow: allow.join(", ") })
 }
 
-/// A pod's sub-resources stand behind two colons, not behind a slash: `a/b::status` is `a`, `b` and `::status`. No id
-/// has a colon. The star behind a group's path is a part of the id where clients encode that.
+/// Splits off pod sub-resources, which follow `::` (`a/b::status` becomes `a`, `b` and `::status`); IDs cannot contain
+/// colons. Also splits off a group's trailing `*`, which clients may encode as part of the ID.
 fn parts(segments: &[String]) -> Vec<&str> {
     let is_pods = |it: &String| it == "pods" || it.starts_with("pods::");
     if segments.get(1).is_some_and(is_pods) {
@@ -396,13 +398,13 @@ fn part(segment: &str) -> impl Iterator<Item = &str> {
     [&segment[..at], &segment[at..]].into_iter().filter(|it| !it.is_empty())
 }
 
-/// The paths of [`ROUTES`], taken apart once.
+/// The parsed paths of [`ROUTES`].
 static TEMPLATES: LazyLock<Vec<Template>> = LazyLock::new(|| ROUTES.iter().map(|it| Template::of(it.path)).collect());
 
-/// A route's path as requests' paths are compared with it.
+/// A parsed path template.
 struct Template {
     parts: Vec<&'static str>,
-    /// Where `{id}`, `{group}` or `{page}` stands, which takes what the others leave.
+    /// Index of the multi-segment parameter.
     greedy: Option<usize>,
 }
 
@@ -413,7 +415,7 @@ impl Template {
         Self { parts, greedy }
     }
 
-    /// What its names stand for in this path, if it is one of its.
+    /// Returns the parameters if the path matches.
     fn matches(&self, path: &[&str]) -> Option<Params> {
         let Some(greedy) = self.greedy else {
             let fits = self.parts.len() == path.len();
@@ -426,7 +428,7 @@ impl Template {
     }
 }
 
-/// What the name among these parts stands for, empty where there is none; nothing if the others do not fit.
+/// Matches literal parts and returns the parameter's value (empty if there is none), or `None` on a mismatch.
 fn name_in(parts: &[&str], path: &[&str]) -> Option<String> {
     let mut name = "";
     let fits = parts.iter().zip(path).all(|(part, it)| {

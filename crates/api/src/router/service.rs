@@ -1,5 +1,4 @@
-//! The way of every request: taken apart, routed, done here or passed on to the leader, and answered with the headers
-//! that Marathon's clients know.
+//! The request pipeline: parse, route, handle locally or forward to the leader, and add Marathon's response headers.
 
 mod turns;
 
@@ -38,26 +37,27 @@ use wire::from_wire::Warning;
 use wire::words::clip;
 use wire::{time, to_wire, v3};
 
-/// How often, and how long each time, it is waited for an election: 2.5 s in all, as Marathon does.
+/// Attempts to wait for a leader election: 2.5 s in total, as in Marathon.
 const ELECTION_TRIES: u32 = 100;
 const ELECTION_WAIT: Duration = Duration::from_millis(25);
 
-/// For so long a request that changes nothing is passed on again when its leader goes away.
+/// How long a read is retried when the leader goes away.
 const LEADER_CHANGES_WITHIN: Duration = Duration::from_secs(5);
 
-/// So often it is looked whether the leader that was asked still leads, and so soon one that does not must give a sign.
+/// How often to check that a forwarded request's target still leads. A former leader must respond to a ping within the
+/// timeout below.
 const LOOKS_EVERY: Duration = Duration::from_millis(100);
 const SPEAKS_WITHIN: Duration = Duration::from_millis(300);
 
-/// What a member says of a client is no longer: a few addresses.
+/// Maximum length of a forwarded client address, enough for a few hops.
 const CLIENT_BYTES_MAX: usize = 256;
-/// Of a path is written down so much.
+/// Maximum length of a path in the audit log.
 const PATH_BYTES_MAX: usize = 256;
-/// A body with many apps may be so many times as long as others.
+/// Multiplier of the body size limit for requests with many apps.
 const GROUP_FACTOR: usize = 4;
 
 impl Api {
-    /// The routes as others' services are; [`crate::server::serve`] needs it not.
+    /// Wraps the API in a [`Router`]. [`crate::server::serve`] does not need this.
     pub fn router(self) -> Router {
         let api = Arc::new(self);
         Router::new().fallback(move |request: http::Request<Body>| {
@@ -134,10 +134,10 @@ impl Api {
         let (body, drawn) = self.bodies.read(&headers, body, bytes_max).await?.into_parts();
         let drawn = Arc::new(drawn);
         let query = Query::parse(uri.query().unwrap_or_default())?;
-        // Whoever waits for a deployment waits here, whoever leads meanwhile.
+        // Waiting for a deployment is local, so that it survives leader changes.
         let is_local = match endpoint {
             Endpoint::DeploymentGet => query.first("wait").is_some(),
-            // What the cluster keeps of a login ends with it.
+            // Ending an OIDC session revokes its token, which needs the leader.
             Endpoint::SessionEnd => !visitor.has_logged_in(),
             _ => is_local(endpoint),
         };
@@ -147,7 +147,7 @@ impl Api {
         while !is_local && !self.leads().await {
             let (waits, body) = (waits(&patience), body.clone());
             let upgrade = upgrade.clone().filter(|_| endpoint == Endpoint::InstanceExec);
-            // Who only looks may look again: there is another leader soon.
+            // Reads are safe to retry on the next leader.
             let repeats = method.is_safe() && upgrade.is_none() && begun.elapsed() < LEADER_CHANGES_WITHIN;
             let passed =
                 Passed { method: &method, uri: &uri, headers: &headers, peer: &peer, is_secure, body, waits, upgrade };
@@ -183,13 +183,13 @@ impl Api {
             let status = answer.as_ref().map_or_else(|it| it.answer().0, Response::status);
             let asker = request.visitor.principal.asker();
             let user = known(&answer).or(Some(&*asker.name)).filter(|it| !it.is_empty());
-            // A device that waits for its person asks every few seconds.
+            // Do not audit the frequent polls of a pending device login.
             if endpoint != Endpoint::LoginLook || status != StatusCode::ACCEPTED {
                 self.note(Asked { method: &method, uri: &uri, peer: &request.peer, user }, status);
             }
         }
         match answer {
-            // Leadership went elsewhere meanwhile, and nothing was proposed here.
+            // Leadership changed before anything was proposed, so forwarding is safe.
             Err(Error::Submit(SubmitError::NotLeader { .. })) if !self.control.leadership().leading => {
                 let uri = patience.as_ref().map_or(uri.clone(), |it| it.onward(&uri));
                 let (headers, peer, body, waits) =
@@ -223,8 +223,8 @@ fn append_warnings(response: &mut Response, warnings: &[Warning]) {
 }
 
 impl Api {
-    /// Does what is asked for; what is long on a thread of its own, so that the others are answered meanwhile.
-    /// `drawn` is the body's part of the budget.
+    /// Dispatches a request. Expensive ones run on a blocking thread, so that they do not delay others. `drawn` is the
+    /// body's share of the memory budget.
     async fn dispatch<D: Send + Sync + 'static>(
         &self,
         endpoint: Endpoint,
@@ -232,7 +232,7 @@ impl Api {
         drawn: &Arc<D>,
     ) -> Result<Response, Error> {
         if request.body.len() <= SHORT_BYTES_MAX && !is_long_work(endpoint) {
-            // On the heap, as what is rarely done below: to move the future of every request costs what its largest has.
+            // Boxed, like the rare paths below, to keep every request's future small.
             return Box::pin(dispatch(self, endpoint, request)).await;
         }
         let permit = Arc::clone(&self.long_work).acquire_owned().await.map_err(|_| Error::Busy { what: "requests" })?;
@@ -240,14 +240,14 @@ impl Api {
         let runtime = Handle::current();
         let work = tokio::task::spawn_blocking(move || {
             let answer = runtime.block_on(contain_all(dispatch(&api, endpoint, &request)));
-            // The client may be gone; what is held for it is given back here.
+            // Release the resources here, because the client may have disconnected.
             drop((request, drawn, permit));
             answer
         });
         work.await.unwrap_or(Err(Panicked)).unwrap_or(Err(Error::Panicked))
     }
 
-    /// Has written down who asked for what, and what came of it.
+    /// Records a request and its status in the audit log.
     fn note(&self, asked: Asked<'_>, status: StatusCode) {
         let Some(audit) = &self.audit else { return };
         let Asked { method, uri, peer, user } = asked;
@@ -263,7 +263,7 @@ impl Api {
         });
     }
 
-    /// Says of deployments that hold an app what they wait for.
+    /// Adds what the blocking deployments are waiting for to a lock conflict.
     async fn explain(&self, rejected: Rejected) -> Error {
         let Rejected::Locked { deployments } = &rejected else { return rejected.into() };
         let Ok(state) = self.control.view(Freshness::Local).await else { return rejected.into() };
@@ -272,7 +272,7 @@ impl Api {
         Error::Locked { message: rejected.to_string(), deployments }
     }
 
-    /// Whether this member leads. While nobody does, or this one is about to, it is waited for the outcome.
+    /// Returns whether this server is the leader, waiting briefly for an election in progress.
     async fn leads(&self) -> bool {
         for _ in 0..ELECTION_TRIES {
             let Leadership { leading, leader_http, this_http } = self.control.leadership();
@@ -288,8 +288,8 @@ impl Api {
     }
 
     async fn pass_on(&self, endpoint: Endpoint, request: Passed<'_>) -> Result<Response, Error> {
-        // A page reads its own origin alone: to it the stream is passed on, others are sent to where it comes from.
-        // Clients take no token along to another host.
+        // Redirect event streams to the leader, but proxy them for browsers, which read only their own origin, and for
+        // authenticated clients, which drop tokens on redirects to another host.
         let is_known = user::credentials(request.headers).is_some();
         let redirect = endpoint == Endpoint::Events && !is_known && !origin::is_of_page(request.headers);
         let Leadership { leader_http, this_http, .. } = self.control.leadership();
@@ -302,14 +302,14 @@ impl Api {
         let answer = tokio::select! {
             answer = Box::pin(self.proxy.pass_on(&this_http, &leader, request, shutdown)) => answer?,
             () = self.until_fallen(&leader) => {
-                return Err(Error::LeaderGone("The leader fell silent: look before repeating a change."));
+                return Err(Error::LeaderGone("The leader stopped responding. Check whether the change was applied before retrying."));
             }
         };
         Ok(if is_stream(endpoint) { answer.map(|it| self.until_shutdown(it)) } else { answer })
     }
 
-    /// Waits until a leader leads no more and says nothing either: no answer comes from a machine that stands still or is
-    /// cut off. One that has only handed its office over still answers what it was asked.
+    /// Waits until `leader` has lost leadership and does not respond to pings. A leader that only stepped down still
+    /// completes its requests; a frozen or partitioned one never does.
     async fn until_fallen(&self, leader: &str) {
         let nobody = HeaderMap::new();
         loop {
@@ -323,15 +323,15 @@ impl Api {
         }
     }
 
-    /// A stream that would not end by itself, and would hold up this member's own end.
+    /// Ends a stream at shutdown, which it would otherwise block.
     fn until_shutdown(&self, body: Body) -> Body {
         Body::from_stream(body.into_data_stream().take_until(self.shutdown.clone().cancelled_owned()))
     }
 
-    /// The headers of every answer. One that came from the leader keeps the leader's.
+    /// Adds the standard response headers, keeping any that the leader set.
     fn add_headers(&self, headers: &mut HeaderMap) {
         headers.reserve(FIXED.len() + 1);
-        // What says itself how long it may be kept is not said to be old at once.
+        // Do not override a response's own cache policy.
         let keeps = headers.contains_key(header::CACHE_CONTROL);
         for (name, value) in FIXED.iter().filter(|it| !keeps || !matches!(it.0.as_str(), "pragma" | "expires")) {
             headers.entry(name).or_insert_with(|| value.clone());
@@ -344,10 +344,10 @@ impl Api {
     }
 }
 
-/// What every answer says, whatever it is.
+/// Headers sent with every response.
 static FIXED: LazyLock<[(HeaderName, HeaderValue); 7]> = LazyLock::new(|| {
     [
-        // Nothing of it is part of others' pages.
+        // Prevent other sites from embedding responses.
         ("cross-origin-resource-policy", "same-origin"),
         ("cache-control", "no-cache, no-store, must-revalidate"),
         ("pragma", "no-cache"),
@@ -359,16 +359,16 @@ static FIXED: LazyLock<[(HeaderName, HeaderValue); 7]> = LazyLock::new(|| {
     .map(|(name, value)| (HeaderName::from_static(name), HeaderValue::from_static(value)))
 });
 
-/// Says who leads.
+/// Header with the leader's URL.
 static LEADER: LazyLock<HeaderName> = LazyLock::new(|| HeaderName::from_static("x-marathon-leader"));
 
-/// What is written down of a request.
+/// The parts of a request that are audited.
 #[derive(Clone, Copy)]
 struct Asked<'a> {
     method: &'a Method,
     uri: &'a Uri,
     peer: &'a str,
-    /// Absent where it is a stranger.
+    /// `None` for an unauthenticated client.
     user: Option<&'a str>,
 }
 
@@ -386,13 +386,13 @@ struct Head {
     upgrade: Option<OnUpgrade>,
 }
 
-/// Whether it is written down who asked: for what changes something, and for what takes everything away.
+/// Returns whether a request is audited: writes, exec sessions and snapshot downloads.
 fn is_audited(endpoint: Endpoint, method: &Method) -> bool {
     let is_question = matches!(endpoint, Endpoint::LoginBegin | Endpoint::LoginOfDevice | Endpoint::Plan);
     matches!(endpoint, Endpoint::InstanceExec | Endpoint::SnapshotGet) || (!method.is_safe() && !is_question)
 }
 
-/// Who it turned out to be that has logged in, or may not.
+/// Returns the user of a successful or denied login.
 fn known(answer: &Result<Response, Error>) -> Option<&str> {
     match answer {
         Ok(answer) => answer.extensions().get().map(|Known(name)| name.as_str()),
@@ -401,21 +401,20 @@ fn known(answer: &Result<Response, Error>) -> Option<&str> {
     }
 }
 
-/// Where a request came from, for people, and the client's address. What a member says of whom it asks for is believed, and
-/// nobody else's word.
+/// Returns a description of the client and its address. `X-Forwarded-For` is trusted only from other servers.
 fn client(peer: Option<Peer>, headers: &HeaderMap) -> (String, Option<IpAddr>) {
     let Some(Peer { address, speaks }) = peer else { return ("unknown".to_owned(), None) };
     let address = address.ip().to_canonical();
     let Speaks::Member(member) = speaks else { return (address.to_string(), Some(address)) };
     let client = headers.get(FORWARDED_FOR).and_then(|it| it.to_str().ok()).unwrap_or_default();
     let client = clip(client.split(',').next().unwrap_or_default().trim(), CLIENT_BYTES_MAX);
-    // It may have come through more than one.
+    // The request may have passed through several servers.
     let of_client = client.split(' ').next().and_then(|it| it.parse().ok());
-    (format!("{client} via member {member}"), of_client.or(Some(address)))
+    (format!("{client} via server {member}"), of_client.or(Some(address)))
 }
 
-/// Whether a client's words were encrypted on their way here; where something stands between that speaks TLS for this
-/// server, that or the client's page says so. It counts for nothing but the client's own answer.
+/// Returns whether the client used TLS, directly or through a reverse proxy according to its headers. The result
+/// affects only this client's response.
 fn is_secure(peer: Option<Peer>, headers: &HeaderMap) -> bool {
     let says = |name: HeaderName, word: &str| {
         headers.get(name).is_some_and(|it| it.as_bytes().to_ascii_lowercase().starts_with(word.as_bytes()))
@@ -423,7 +422,7 @@ fn is_secure(peer: Option<Peer>, headers: &HeaderMap) -> bool {
     peer.is_some_and(|it| it.speaks == Speaks::Tls) || says(FORWARDED_PROTO, "https") || says(header::ORIGIN, "https:")
 }
 
-/// Whether every member answers by itself: what is asked of each one.
+/// Returns whether any server handles the endpoint without forwarding it.
 fn is_local(endpoint: Endpoint) -> bool {
     matches!(
         endpoint,
@@ -452,12 +451,12 @@ fn is_local(endpoint: Endpoint) -> bool {
     )
 }
 
-/// Whether the answer may go on for as long as somebody reads it.
+/// Returns whether the response is an unbounded stream.
 const fn is_stream(endpoint: Endpoint) -> bool {
     matches!(endpoint, Endpoint::DeploymentEvents | Endpoint::Events | Endpoint::Logs | Endpoint::Stream)
 }
 
-/// Whether it may take long to find the answer: by trying, or in all that is remembered.
+/// Returns whether the endpoint is CPU-intensive, because it runs a dry run or scans history.
 fn is_long_work(endpoint: Endpoint) -> bool {
     matches!(
         endpoint,
@@ -484,7 +483,7 @@ fn has_long_body(endpoint: Endpoint) -> bool {
     )
 }
 
-/// Whether the answer is, or may be, something else than JSON.
+/// Returns whether the response may be something other than JSON.
 fn has_own_type(endpoint: Endpoint) -> bool {
     matches!(
         endpoint,

@@ -1,4 +1,4 @@
-//! Who is connected, and who has to go where there is no room for another one.
+//! Tracks open connections and evicts idle ones at the connection limit.
 
 use crate::transport::connection::watch::Watch;
 use crate::transport::connection::{Limits, site};
@@ -7,10 +7,10 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::time::Instant;
 
-/// Where there is no room, so many are dismissed at once (one in 32), so that not everybody is looked at each time.
+/// Each eviction closes 1/32 of the limit, to amortize the scan.
 const SHARE_DISMISSED: usize = 32;
 
-/// All connections.
+/// The open connections, by address.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Crowd(Arc<Mutex<Inside>>);
 
@@ -21,7 +21,7 @@ struct Inside {
     of: BTreeMap<IpAddr, BTreeMap<u64, Watch>>,
 }
 
-/// A connection that is in the crowd as long as this lives.
+/// An entry in the table, removed on drop.
 #[derive(Debug)]
 pub(super) struct Entered {
     crowd: Crowd,
@@ -30,8 +30,9 @@ pub(super) struct Entered {
 }
 
 impl Crowd {
-    /// Takes a connection in, unless all that its address may have are being answered. Where there is no room, the
-    /// laziest are dismissed: of that address if it has too many, or else of the one that has most.
+    /// Adds a connection, unless its address is at the limit and all its connections are busy. At a limit, evicts the
+    /// longest-idle connections: of the same address if that is at its limit, otherwise of the address with the most
+    /// connections.
     pub(super) fn enter(&self, address: IpAddr, watch: Watch, limits: &Limits) -> Option<Entered> {
         let site = site(address);
         let mut inside = self.inside();
@@ -60,12 +61,12 @@ impl Crowd {
 }
 
 impl Inside {
-    /// The address with the most connections.
+    /// Returns the address with the most connections.
     fn largest(&self) -> Option<IpAddr> {
         self.of.iter().max_by_key(|(_, of)| of.len()).map(|(site, _)| *site)
     }
 
-    /// Dismisses the laziest of an address; how many.
+    /// Evicts an address's longest-idle connections and returns their number.
     fn dismiss(&mut self, site: IpAddr, max: usize) -> usize {
         let Some(of) = self.of.get(&site) else { return 0 };
         let mut lazy: Vec<(Instant, u64)> =
@@ -112,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn one_site_is_one_peer() {
+    fn groups_addresses_by_site() {
         for (one, other, same) in [
             ("10.0.0.1", "10.0.0.2", false),
             ("10.0.0.1", "::ffff:10.0.0.1", true),
@@ -125,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_has_most_makes_room() {
+    fn evicts_from_address_with_most_connections() {
         let (crowd, limits) = (Crowd::default(), limits(40, 32));
         let of_one = Watch::new();
         let first = crowd.enter(address(1), of_one.clone(), &limits).unwrap();
@@ -136,10 +137,10 @@ mod tests {
             })
             .collect();
         let dismissed = crowded.iter().filter(|(it, _)| it.is_dismissed()).count();
-        assert_eq!(dismissed, 32, "no more than its share stay");
-        assert!(crowded[..32].iter().all(|(it, _)| it.is_dismissed()), "the laziest go");
+        assert_eq!(dismissed, 32, "the address keeps only its share");
+        assert!(crowded[..32].iter().all(|(it, _)| it.is_dismissed()), "the longest-idle connections are evicted");
         let more: Vec<_> = (3..30).map(|n| crowd.enter(address(n), Watch::new(), &limits).unwrap()).collect();
-        assert!(!of_one.is_dismissed(), "though it has been idle for longest");
+        assert!(!of_one.is_dismissed(), "kept although it has been idle the longest");
         assert!(crowd.inside().n <= 40 + 1);
         drop((first, crowded, more));
         assert_eq!(crowd.inside().n, 0);
@@ -147,14 +148,14 @@ mod tests {
     }
 
     #[test]
-    fn nobody_who_is_being_answered_is_dismissed() {
+    fn never_evicts_busy_connections() {
         let (crowd, limits) = (Crowd::default(), limits(2, 2));
         let busy = [Watch::busy(), Watch::busy()];
         let entered: Vec<_> = busy.iter().map(|it| crowd.enter(address(1), it.clone(), &limits).unwrap()).collect();
         assert!(crowd.enter(address(1), Watch::new(), &limits).is_none());
-        assert!(crowd.enter(address(2), Watch::new(), &limits).is_some(), "others wait for a place");
+        assert!(crowd.enter(address(2), Watch::new(), &limits).is_some(), "other addresses wait for a slot");
         assert!(!busy.iter().any(Watch::is_dismissed));
-        // A client that takes nothing of its answer is not waited for.
+        // A client that does not read its response counts as idle.
         busy[1].wrote(false);
         assert!(busy[1].deadline(&limits) <= Instant::now() + Duration::from_secs(30));
         assert!(crowd.enter(address(1), Watch::new(), &limits).is_some());

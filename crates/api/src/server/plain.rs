@@ -1,4 +1,4 @@
-//! What somebody is answered who speaks in the clear where TLS is spoken.
+//! Responses to plain HTTP requests on a TLS port.
 
 use crate::router::routes;
 use crate::transport::error::Error;
@@ -7,8 +7,8 @@ use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, Request, StatusCode, header};
 
-/// Sends people to where they meant to go, and tells programs: they would go on to send their tokens in the clear, and
-/// be sent on each time.
+/// Redirects browsers to HTTPS. Other clients get an error, because with a redirect they would keep sending their
+/// tokens in plaintext.
 pub(super) fn refuse(request: &Request<Body>) -> Response {
     let header = |name| request.headers().get(name).and_then(|it| it.to_str().ok()).unwrap_or_default();
     let target = request.uri().path_and_query().map_or("/", |it| it.as_str());

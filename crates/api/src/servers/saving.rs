@@ -1,4 +1,4 @@
-//! Makes snapshots: for who asks for one, and for the directory in which this member keeps them.
+//! Creates snapshots for API requests and scheduled backups.
 
 use crate::context::Api;
 use crate::shared::backups::{AGAIN, Backup, is_past};
@@ -10,25 +10,26 @@ use link::causes::with_causes;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// It is looked so often whether one is due.
+/// Interval between checks for a due backup.
 const LOOK: Duration = Duration::from_secs(1);
 
 impl Api {
-    /// All that is known, with everything that was acknowledged before, as a file; and its last entry.
+    /// Returns the log index and file contents of a snapshot that includes all acknowledged writes.
     ///
     /// # Errors
-    /// No majority answers.
+    ///
+    /// Fails without a quorum.
     pub(crate) async fn snapshot(&self) -> Result<(u64, Vec<u8>), Error> {
         let (state, config, now) = (self.state().await?, Arc::clone(&self.config), self.control.now());
         let write = move || (state.index(), snapshot::write(&state, &config.cluster, &config.version, now));
         tokio::task::spawn_blocking(write).await.map_err(|_| Error::Panicked)
     }
 
-    /// Writes backups as long as this member runs, where that is wanted. One that could not be taken to all its places is
-    /// tried again as it is, until the next is due: a failure makes no new ones, which would push older ones out.
+    /// Writes scheduled backups, if configured. A backup that did not reach all destinations is retried until the next
+    /// is due. Retries reuse it, so that failures do not rotate older backups out.
     pub async fn keep_backups(self) {
         let Some(backups) = self.backups.clone() else { return };
-        // A member that has just come, or begun, has nothing to save yet.
+        // A new server has no state to back up yet.
         let cluster = loop {
             match self.control.view(Freshness::Local).await.map(|it| it.cluster()) {
                 Ok(it) if it != ClusterId::default() => break it,
@@ -75,7 +76,7 @@ mod tests {
     use tokio_util::sync::CancellationToken;
 
     #[tokio::test]
-    async fn a_directory_that_is_not_there_is_told_and_not_made() {
+    async fn reports_missing_backup_directory_without_creating_it() {
         let directory = std::env::temp_dir().join(new_token().unwrap());
         let then = ["cp", "{file}", "{file}.copy"].map(str::to_owned).to_vec();
         let place = Some(directory.clone());
@@ -99,7 +100,7 @@ mod tests {
         running.abort();
         assert_eq!(backups.state().problem, None);
         let files: Vec<_> = fs::read_dir(&directory).unwrap().map(|it| it.unwrap().path()).collect();
-        assert_eq!(files.len(), 2, "and the one that the command made of it");
+        assert_eq!(files.len(), 2, "the backup and the post command's copy");
         for file in files {
             assert_eq!(snapshot::read(&fs::read(file).unwrap()).unwrap().head.cluster, "ekiden");
         }

@@ -1,4 +1,4 @@
-//! Lists of apps and instances, printed fast: definitions seldom change, so their JSON is kept from one list to the next.
+//! Caches the JSON of app definitions, which rarely change, to speed up list responses.
 
 use crate::transport::stream;
 use axum::response::Response;
@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use wire::to_wire::{self, Embed, Piece};
 
-/// The JSON of wanted versions. A clone is a handle to the same ones.
+/// The JSON of each app's current version. Clones share the cache.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Definitions(Arc<Mutex<BTreeMap<AppId, Printed>>>);
 
-/// A version and its JSON: an object.
+/// A version and its JSON object.
 #[derive(Clone, Debug)]
 struct Printed {
     version: Arc<AppVersion>,
@@ -19,7 +19,7 @@ struct Printed {
 }
 
 impl Definitions {
-    /// Answers with these pieces of a snapshot, one after another.
+    /// Streams the pieces as one JSON response.
     pub(crate) async fn answer(&self, pieces: Vec<Piece>, state: Arc<State>, embed: Embed, now: Moment) -> Response {
         let definitions = self.clone();
         stream::json_of(pieces.into_iter(), move |piece, text| match piece {
@@ -35,7 +35,7 @@ impl Definitions {
         .await
     }
 
-    /// Prints an app: its definition, and what is asked for beside it.
+    /// Writes an app's definition and the requested embeds.
     fn print(
         &self,
         app: &App,
@@ -45,7 +45,7 @@ impl Definitions {
         text: &mut Vec<u8>,
     ) -> Result<(), serde_json::Error> {
         let definition = self.of(app, state.n_apps())?;
-        // `{"id":…}` and `{"tasksStaged":…}` become one object.
+        // Merge `{"id":…}` and `{"tasksStaged":…}` into one object.
         text.extend_from_slice(&definition[..definition.len() - 1]);
         let seam = text.len();
         serde_json::to_writer(&mut *text, &to_wire::beside(state, app, embed, now))?;
@@ -57,7 +57,7 @@ impl Definitions {
         Ok(())
     }
 
-    /// The JSON of an app's wanted version.
+    /// Returns the JSON of an app's current version.
     fn of(&self, app: &App, n_apps: usize) -> Result<Arc<[u8]>, serde_json::Error> {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(printed) = kept.get(&app.id)
@@ -65,7 +65,7 @@ impl Definitions {
         {
             return Ok(Arc::clone(&printed.json));
         }
-        // Those of apps that are gone must not stay for ever.
+        // Evict the entries of removed apps eventually.
         if kept.len() > 2 * n_apps + 64 {
             kept.clear();
         }

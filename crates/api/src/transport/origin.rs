@@ -1,20 +1,19 @@
-//! Web pages that are not ours.
+//! Protection against cross-site requests and DNS rebinding.
 //!
-//! Whoever runs a browser beside a member lends every page that he looks at a way to it: a page may send some
-//! requests anywhere (a form, a `fetch` of a simple content type), and one whose own name is made to lead to this
-//! machine (DNS rebinding) may send all. Clients of Marathon are no browsers: they send neither `Origin` nor
-//! `Sec-Fetch-Site`, and are not held up. Of the others, `Hosts::check` refuses what changes something, or is a stream of
-//! events, and comes from another origin; and of all, what calls this API by a name that could be anybody's.
+//! Any page open in a browser that can reach a server can send it simple requests, such as forms. With DNS rebinding,
+//! it can send any request. `Hosts::check` therefore rejects writes and event streams from other origins, and all
+//! requests for a host name that an attacker could control. Marathon clients send neither `Origin` nor
+//! `Sec-Fetch-Site`, so they pass the origin check.
 
 use crate::transport::error::Error;
 use http::{HeaderMap, Method, Uri, header};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-/// Says where a request comes from, in browsers' words.
+/// Header in which browsers report a request's relation to its origin.
 const SITE: &str = "sec-fetch-site";
 
-/// Names that end so lead where one's own network says: nobody can have one in the internet.
+/// Domain suffixes that resolve only on private networks and cannot be registered publicly.
 const PRIVATE: &[&str] = &[
     "consul",
     "corp",
@@ -30,19 +29,19 @@ const PRIVATE: &[&str] = &[
     "test",
 ];
 
-/// By which names this API may be called.
+/// The host names that this API accepts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Hosts {
-    /// Where this member and the others are reached.
+    /// The servers' own host names.
     own: BTreeSet<String>,
-    /// What the operator allows beside them, also as the origin of pages.
+    /// Additional configured hosts, which are also allowed as origins.
     allowed: Vec<Place>,
 }
 
-/// A host, and perhaps a port.
+/// A host with an optional port.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Place {
-    /// In small letters, an IPv6 address in brackets; `*.` before a name stands for all below it.
+    /// Lowercase, with IPv6 addresses in brackets. A `*.` prefix matches all subdomains.
     host: String,
     port: Option<u16>,
 }
@@ -73,24 +72,25 @@ fn is_ip(text: &str) -> bool {
     text.parse::<IpAddr>().is_ok()
 }
 
-/// Whether an operator may allow this: a name, `*.` and a name, or an address; perhaps with a port.
+/// Returns whether this is a valid allowed host: a name, a `*.` wildcard or an address, with an optional port.
 pub fn is_host(text: &str) -> bool {
     Place::parse(text).is_some()
 }
 
 impl Hosts {
-    /// `own`: where members are reached, with or without ports. `allowed`: what the operator allows beside them, each
-    /// as [`is_host`] wants it.
+    /// Creates the list from the servers' addresses (`own`) and the configured hosts (`allowed`), which must satisfy
+    /// [`is_host`].
     pub fn new<'a>(own: impl IntoIterator<Item = &'a str>, allowed: &[String]) -> Self {
         let own = own.into_iter().filter_map(Place::parse).map(|it| it.host).collect();
         Self { own, allowed: allowed.iter().filter_map(|it| Place::parse(it)).collect() }
     }
 
-    /// Refuses what a page that is not ours may have sent. `is_stream`: it takes a place, though it changes nothing.
-    /// `others`: where the other members are reached now.
+    /// Rejects requests that a foreign page may have sent. Streams (`is_stream`) are treated like writes, because they
+    /// use a subscriber slot. `others` returns the other servers' current addresses.
     ///
     /// # Errors
-    /// 421 for a name that is not known, 403 for another origin.
+    ///
+    /// Returns 421 for an unknown host and 403 for a foreign origin.
     pub(crate) fn check(
         &self,
         method: &Method,
@@ -103,12 +103,12 @@ impl Hosts {
         let mut hosts = headers.get_all(header::HOST).iter();
         let host = hosts.next().map(|it| it.to_str().unwrap_or_default());
         if hosts.next().is_some() {
-            return Err(Error::Bad("a request has one 'Host', not several".to_owned()));
+            return Err(Error::Bad("the request has more than one 'Host' header".to_owned()));
         }
-        // Where the target is a whole URL, that is whom it is for.
+        // An absolute request URL takes precedence over `Host`.
         let host = uri.authority().map(http::uri::Authority::as_str).or(host);
         let place = match host {
-            // Older than browsers.
+            // Browsers always send a host.
             None | Some("") => None,
             Some(host) => {
                 let place = Place::parse(host).filter(|it| self.is_known(&it.host) || is_member(&it.host));
@@ -123,13 +123,13 @@ impl Hosts {
             return if self.is_ours(origin, place.as_ref()) { Ok(()) } else { Err(foreign(origin)) };
         }
         match headers.get(SITE).map(|it| it.to_str().unwrap_or_default()) {
-            // `none`: what the user typed, or had bookmarked.
+            // `none` means a typed or bookmarked URL.
             None | Some("same-origin" | "none") => Ok(()),
             Some(site) => Err(foreign(site)),
         }
     }
 
-    /// Whether nobody but the operator can have made this name lead here.
+    /// Returns whether only the operator can have pointed this name at the server.
     fn is_known(&self, host: &str) -> bool {
         let is_private = |name: &str| host == name || host.strip_suffix(name).is_some_and(|it| it.ends_with('.'));
         host.starts_with('[')
@@ -140,7 +140,7 @@ impl Hosts {
             || self.allowed.iter().any(|it| it.is_host(host))
     }
 
-    /// Whether pages of this origin are this API's own, or the operator's.
+    /// Returns whether the origin is this API or a configured host.
     fn is_ours(&self, origin: &str, called: Option<&Place>) -> bool {
         let Some((scheme, rest)) = origin.split_once("://") else { return false };
         let default = match scheme {
@@ -159,7 +159,7 @@ fn foreign(origin: &str) -> Error {
     Error::Foreign { origin: origin.chars().take(256).collect() }
 }
 
-/// Whether a browser sent it for a page.
+/// Returns whether a browser sent the request on behalf of a page.
 pub(crate) fn is_of_page(headers: &HeaderMap) -> bool {
     headers.contains_key(header::ORIGIN) || headers.contains_key(SITE)
 }
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn an_api_is_called_by_names_that_are_its_own() {
+    fn accepts_only_known_hosts() {
         for (host, expect) in [
             ("", 200),
             ("127.0.0.1:8080", 200),
@@ -214,11 +214,11 @@ mod tests {
                 assert_eq!(status(host, method, &[]), expect, "{method} at {host}");
             }
         }
-        assert_eq!(status("localhost", "GET", &[("host", "localhost")]), 400, "two of them");
+        assert_eq!(status("localhost", "GET", &[("host", "localhost")]), 400, "duplicate Host header");
     }
 
     #[test]
-    fn a_change_comes_from_our_own_pages_or_from_no_page() {
+    fn rejects_cross_origin_writes() {
         type Case = (&'static str, &'static [(&'static str, &'static str)], u16);
         let table: &[Case] = &[
             ("127.0.0.1:8080", &[], 200),
@@ -239,7 +239,7 @@ mod tests {
             ("ekiden.example", &[("origin", "https://ekiden.example")], 200),
             ("ekiden.example", &[("origin", "http://ekiden.example")], 200),
             ("ekiden.example", &[("origin", "https://ekiden.example:444")], 403),
-            // What stands before us says our own address.
+            // A reverse proxy sends the server's own address as the host.
             ("10.0.0.1:8080", &[("origin", "https://ekiden.example"), ("sec-fetch-site", "cross-site")], 200),
             ("10.0.0.1:8080", &[("origin", "https://x.ops.example:8443")], 200),
             ("10.0.0.1:8080", &[("origin", "https://x.ops.example")], 403),
@@ -248,12 +248,12 @@ mod tests {
             for method in ["POST", "PUT", "PATCH", "DELETE", "BREW"] {
                 assert_eq!(status(host, method, headers), *expect, "{method} at {host}: {headers:?}");
             }
-            assert_eq!(status(host, "GET", headers), 200, "to look at, a page may lead here: {headers:?}");
+            assert_eq!(status(host, "GET", headers), 200, "cross-origin reads are allowed: {headers:?}");
         }
     }
 
     #[test]
-    fn what_an_operator_may_allow_is_a_host() {
+    fn validates_allowed_hosts() {
         for good in ["ekiden.example", "*.example", "10.0.0.1:8080", "[::1]", "[::1]:80", "a_b"] {
             assert!(is_host(good), "{good}");
         }

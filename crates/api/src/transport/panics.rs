@@ -1,9 +1,8 @@
-//! Panics of a request stay with that request.
+//! Contains panics in request handlers.
 //!
-//! A panic of the control plane itself ends the process, because nobody knows what it left behind; that is the
-//! program's choice, made in its panic hook. What answers a request owns nothing that others go on with: it reads a
-//! snapshot and asks for changes. So it is unwound, answered with 500, and the member goes on. The hook asks
-//! [`is_contained`] which of the two it is.
+//! A panic in the control plane may leave shared state inconsistent, so the binary's panic hook exits the process.
+//! Handlers only read snapshots and submit commands, so their panics are caught and returned as 500. The hook calls
+//! [`is_contained`] to distinguish the two.
 
 use std::any::Any;
 use std::cell::Cell;
@@ -14,31 +13,32 @@ thread_local! {
     static CONTAINED: Cell<bool> = const { Cell::new(false) };
 }
 
-/// What was answered by unwinding.
+/// A panic was caught.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("it panicked")]
+#[error("the handler panicked")]
 pub struct Panicked;
 
-/// Whether a panic of this thread, now, would be caught and answered.
+/// Returns whether a panic on this thread would currently be caught.
 pub fn is_contained() -> bool {
     CONTAINED.get()
 }
 
-/// Runs a part of an answer.
+/// Runs part of a handler and catches any panic.
 ///
 /// # Errors
-/// It panicked; the log says where.
+///
+/// Fails if it panicked. The panic is logged.
 pub fn contain<T>(part: impl FnOnce() -> T) -> Result<T, Panicked> {
     let before = CONTAINED.replace(true);
     let outcome = catch_unwind(AssertUnwindSafe(part));
     CONTAINED.set(before);
     outcome.map_err(|panic| {
-        tracing::error!(why = said(&*panic), "a request was not answered: this is a fault of the program");
+        tracing::error!(why = said(&*panic), "request handler panicked; this is a bug");
         Panicked
     })
 }
 
-/// Runs an answer to its end; each step of it by itself, so that nothing else that runs on this thread is meant.
+/// Runs a future and catches any panic. Only its polls are covered, so other tasks on the thread are unaffected.
 pub(crate) async fn contain_all<T>(answer: impl Future<Output = T>) -> Result<T, Panicked> {
     let mut answer = std::pin::pin!(answer);
     poll_fn(|cx| match contain(|| answer.as_mut().poll(cx)) {
@@ -50,7 +50,7 @@ pub(crate) async fn contain_all<T>(answer: impl Future<Output = T>) -> Result<T,
 
 fn said(panic: &(dyn Any + Send)) -> &str {
     let text = panic.downcast_ref::<&str>().copied();
-    text.or_else(|| panic.downcast_ref::<String>().map(String::as_str)).unwrap_or("of unknown kind")
+    text.or_else(|| panic.downcast_ref::<String>().map(String::as_str)).unwrap_or("unknown panic payload")
 }
 
 #[cfg(test)]
@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_panic_is_contained_where_it_is_asked_for_and_nowhere_else() {
+    fn contains_panics_only_inside_contain() {
         assert!(!is_contained());
         assert_eq!(contain(is_contained), Ok(true));
         assert_eq!(contain(|| panic!("planted")), Err::<(), _>(Panicked));
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_answer_is_contained_only_while_it_is_worked_on() {
+    async fn contains_future_only_while_polled() {
         let mut steps = 0;
         let answer = contain_all(async {
             assert!(is_contained());

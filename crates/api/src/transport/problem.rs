@@ -1,6 +1,6 @@
-//! How `/v3` says no: problem details (RFC 9457), with the code of the error, a hint, and what belongs to the case.
+//! `/v3` error responses: problem details (RFC 9457) with an error code, a hint and context.
 //!
-//! Each error has its code by one `match` without a rest, so that a new one cannot come without a page.
+//! Errors map to codes in an exhaustive `match`, so every new error needs a documented code.
 
 use crate::login;
 use crate::transport::error::{Error, Missing, json};
@@ -13,20 +13,20 @@ use wire::to_wire;
 use wire::v2::{Details, ErrorBody};
 use wire::v3::{Lock, Problem, Violation};
 
-/// The type of such an answer.
+/// The media type of problem details.
 pub(crate) const PROBLEM: &str = "application/problem+json";
 
-/// Answers with an error in the form of `/v3`.
+/// Converts an error to a `/v3` response.
 pub(crate) fn respond(error: Error) -> Response {
     let problem = problem(&error);
-    // Its status and headers are those of `/v2`.
+    // Reuse the status and headers of the `/v2` response.
     let (mut head, _) = error.into_response().into_parts();
     let (_, body) = json(head.status, &problem).into_parts();
     head.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(PROBLEM));
     Response::from_parts(head, body)
 }
 
-/// Prints an error.
+/// Converts an error to problem details.
 pub(crate) fn problem(error: &Error) -> Problem {
     let code = code(error);
     let (status, ErrorBody { details, deployments, .. }) = error.answer();
@@ -48,7 +48,7 @@ pub(crate) fn problem(error: &Error) -> Problem {
     }
 }
 
-/// What somebody else holds.
+/// Returns the lock that caused the error, if any.
 fn lock(error: &Error) -> Option<Lock> {
     match error {
         Error::Submit(SubmitError::Rejected(Rejected::Guarded(it))) => Some(to_wire::lock_until(&it.lock, it.until)),
@@ -56,7 +56,7 @@ fn lock(error: &Error) -> Option<Lock> {
     }
 }
 
-/// What is wrong in this case. Where Marathon's text speaks of what `/v3` has otherwise, it is said anew.
+/// Returns the `detail` field. Replaces Marathon's messages where they do not apply to `/v3`.
 fn detail(error: &Error, violations: &[Violation]) -> String {
     match error {
         Error::Invalid(_) => match violations {
@@ -75,16 +75,15 @@ fn detail(error: &Error, violations: &[Violation]) -> String {
             format!("held by {}", ids.join(", "))
         }
         Error::Submit(SubmitError::Rejected(Rejected::NoDeployment { deployment })) => {
-            format!("there is no deployment '{deployment}' under way")
+            format!("deployment '{deployment}' is not in progress")
         }
         Error::Submit(SubmitError::Rejected(Rejected::TooManyDeployments { max })) => {
-            format!("{max} deployments are under way, and no more may be")
+            format!("the limit of {max} concurrent deployments is reached")
         }
         _ => error.to_string(),
     }
 }
 
-/// The code of an error.
 fn code(error: &Error) -> Code {
     match error {
         Error::Bad(_) => Code::Malformed,
@@ -143,7 +142,6 @@ fn code(error: &Error) -> Code {
     }
 }
 
-/// The code of the cluster's own refusal.
 fn code_of_refusal(rejected: &Rejected) -> Code {
     match rejected {
         Rejected::NoApp { .. } => Code::NoApp,

@@ -1,4 +1,4 @@
-//! What a member that does not lead does with requests: it passes them on to the one that does.
+//! Forwards requests from a follower to the leader.
 
 use crate::scoped::Scoped;
 use crate::transport::error::Error;
@@ -19,26 +19,26 @@ use tokio::io::AsyncWriteExt as _;
 use tokio_util::sync::CancellationToken;
 use tower_service::Service;
 
-/// A leader that does not take a connection in this time is taken for gone.
+/// Timeout for connecting to the leader.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// A leader that does not begin to answer in this time is given up.
+/// Timeout for the leader's response headers.
 pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_mins(1);
-/// A member that takes longer to say how it is, is not well.
+/// Timeout for status queries to other servers.
 const SHORT_ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 const SHORT_ANSWER_BYTES_MAX: usize = 1024 * 1024;
-/// Where one side of a conversation has ended, the other one ends in this time, or is hung up on.
+/// How long an upgraded connection stays open after one side has closed.
 const ENDS_WITHIN: Duration = Duration::from_secs(10);
-/// Names every member that has passed a request on.
+/// Lists the servers that forwarded a request.
 const VIA: HeaderName = HeaderName::from_static("x-marathon-via");
-/// Says whom a request is for.
+/// The client's address.
 pub(crate) const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
-/// Says how the client speaks, `http` or `https`.
+/// The client's scheme, `http` or `https`.
 pub(crate) const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
 
-/// A request that comes by so often runs in a circle. Once can be what a stranger has written.
+/// A request that has passed this server this many times is in a loop. A single entry could come from the client.
 const LOOPS_MAX: usize = 2;
 
-/// Headers that belong to one connection (RFC 9110 §7.6.1).
+/// Hop-by-hop headers (RFC 9110 §7.6.1).
 const HOP_BY_HOP: [HeaderName; 6] = [
     header::CONNECTION,
     header::TE,
@@ -48,13 +48,13 @@ const HOP_BY_HOP: [HeaderName; 6] = [
     HeaderName::from_static("keep-alive"),
 ];
 
-/// Passes requests on.
+/// Forwards requests to other servers.
 #[derive(Clone, Debug)]
 pub(crate) struct Proxy {
     client: Client<Way, Body>,
 }
 
-/// The way to the other members, for the client: not the one that everybody has.
+/// Connects to other servers over cluster RPC instead of their public port.
 #[derive(Clone, Debug)]
 struct Way(Scoped);
 
@@ -77,19 +77,19 @@ impl Service<Uri> for Way {
     }
 }
 
-/// A request to be passed on.
+/// A request to forward.
 #[derive(Debug)]
 pub(crate) struct Passed<'a> {
     pub(crate) method: &'a Method,
     pub(crate) uri: &'a Uri,
     pub(crate) headers: &'a HeaderMap,
     pub(crate) peer: &'a str,
-    /// Nobody has read it on its way.
+    /// Whether the request arrived over a secure connection.
     pub(crate) is_secure: bool,
     pub(crate) body: Bytes,
-    /// Its client waits for so long for others.
+    /// How long the client is willing to wait for locks.
     pub(crate) waits: Duration,
-    /// Its connection, where what is asked for is spoken otherwise than HTTP.
+    /// The client's connection, if it requested a protocol upgrade.
     pub(crate) upgrade: Option<OnUpgrade>,
 }
 
@@ -102,7 +102,7 @@ impl Proxy {
         Self { client }
     }
 
-    /// Passes a request on from this member to the leader.
+    /// Forwards a request to the leader.
     pub(crate) async fn pass_on(
         &self,
         this: &str,
@@ -119,27 +119,27 @@ impl Proxy {
         let mut onward = http::Request::new(Body::from(request.body));
         *onward.method_mut() = request.method.clone();
         *onward.uri_mut() =
-            target.parse().map_err(|_| Error::Gateway(format!("The leader's address '{leader}' is none.")))?;
+            target.parse().map_err(|_| Error::Gateway(format!("The leader's address '{leader}' is invalid.")))?;
         *onward.headers_mut() = onward_headers(request.headers);
         if request.upgrade.is_some() {
             for name in [header::CONNECTION, header::UPGRADE] {
                 request.headers.get(&name).map(|it| onward.headers_mut().insert(name, it.clone()));
             }
         }
-        // What the client itself says of whom it asks for ends here.
+        // Do not trust the client's own `X-Forwarded-For`.
         onward.headers_mut().remove(FORWARDED_FOR);
         append(onward.headers_mut(), FORWARDED_FOR, request.peer);
         let scheme = if request.is_secure { "https" } else { "http" };
         onward.headers_mut().insert(FORWARDED_PROTO, HeaderValue::from_static(scheme));
         append(onward.headers_mut(), VIA, &via);
         let answer = tokio::time::timeout(ANSWER_TIMEOUT + request.waits, self.client.request(onward)).await;
-        let answer = answer.map_err(|_| Error::Gateway("The leader did not answer in time.".to_owned()))?;
+        let answer = answer.map_err(|_| Error::Gateway("The leader did not respond in time.".to_owned()))?;
         let mut answer = answer.map_err(|error| {
             if error.is_connect() {
                 Error::LeaderGone("Connection to leader refused.")
             } else {
-                tracing::debug!(%error, leader, "a request could not be passed on");
-                Error::LeaderGone("The leader closed the connection: look before repeating a change.")
+                tracing::debug!(%error, leader, "cannot forward request");
+                Error::LeaderGone("The leader closed the connection. Check whether the change was applied before retrying.")
             }
         })?;
         if let (Some(client), StatusCode::SWITCHING_PROTOCOLS) = (request.upgrade, answer.status()) {
@@ -155,29 +155,28 @@ impl Proxy {
 }
 
 impl Proxy {
-    /// Asks another member for something short, in the name of who sent these headers, and returns the answer's body; or
-    /// why there is none.
+    /// Sends a small GET request to another server with the caller's credentials. Returns the body or an error message.
     pub(crate) async fn ask(&self, member: &str, target: &str, asker: &HeaderMap) -> Result<Bytes, String> {
         let mut request =
             http::Request::get(format!("http://{member}{target}")).header(header::ACCEPT, "application/json");
         for name in [header::AUTHORIZATION, header::COOKIE] {
             request = asker.get_all(&name).iter().fold(request, |request, it| request.header(&name, it));
         }
-        let request = request.body(Body::empty()).map_err(|_| format!("'{member}' is no address"))?;
+        let request = request.body(Body::empty()).map_err(|_| format!("invalid address '{member}'"))?;
         let exchange = async {
             let answer = self.client.request(request).await.map_err(|it| cause(&it))?;
             let status = answer.status();
             let body = Limited::new(answer.into_body(), SHORT_ANSWER_BYTES_MAX).collect().await;
             let body = body.map_err(|it| it.to_string())?.to_bytes();
-            if status.is_success() { Ok(body) } else { Err(format!("it answers {status}")) }
+            if status.is_success() { Ok(body) } else { Err(format!("it responded with {status}")) }
         };
         let answer = tokio::time::timeout(SHORT_ANSWER_TIMEOUT, exchange).await;
-        answer.unwrap_or_else(|_| Err(format!("no answer for {} s", SHORT_ANSWER_TIMEOUT.as_secs())))
+        answer.unwrap_or_else(|_| Err(format!("no response within {} s", SHORT_ANSWER_TIMEOUT.as_secs())))
     }
 }
 
-/// Passes on what both sides say when they have stopped to speak HTTP. When one of them has ended, the other one gets what is
-/// under way, and has a moment to end too.
+/// Relays an upgraded connection in both directions. When one side closes, the other gets the remaining data and a
+/// grace period.
 async fn between(client: OnUpgrade, leader: OnUpgrade, shutdown: CancellationToken) {
     let Ok((client, leader)) = tokio::try_join!(client, leader) else { return };
     let (mut from_client, mut to_client) = tokio::io::split(TokioIo::new(client));
@@ -198,7 +197,6 @@ async fn between(client: OnUpgrade, leader: OnUpgrade, shutdown: CancellationTok
     }
 }
 
-/// What lies at the bottom of an error.
 fn cause(error: &dyn std::error::Error) -> String {
     error.source().map_or_else(|| error.to_string(), cause)
 }
@@ -213,7 +211,7 @@ fn onward_headers(headers: &HeaderMap) -> HeaderMap {
     for name in HOP_BY_HOP {
         headers.remove(name);
     }
-    // The body was read whole, and its length is set anew.
+    // The body is fully buffered, and the client library sets its length.
     headers.remove(header::CONTENT_LENGTH);
     headers.remove(header::EXPECT);
     headers
@@ -225,7 +223,7 @@ fn append(headers: &mut HeaderMap, name: HeaderName, value: &str) {
     }
 }
 
-/// Sends a client elsewhere.
+/// Returns a 302 redirect.
 pub(crate) fn redirection(target: &str) -> Response {
     let mut response = Response::new(Body::empty());
     *response.status_mut() = StatusCode::FOUND;

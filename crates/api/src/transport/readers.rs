@@ -1,4 +1,4 @@
-//! Who reads the stream of events: so many in all, so many of one address, and the laziest goes where there is no room.
+//! Limits event subscribers in total and per address. At the limit, the slowest subscriber is evicted.
 
 use crate::transport::connection::site;
 use crate::transport::connection::watch::Watch;
@@ -9,25 +9,25 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// How many may read.
+/// Subscriber limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReadersMax {
-    /// In all.
+    /// The total limit.
     pub all: usize,
-    /// From one address.
+    /// The limit per client address.
     pub per_address: usize,
 }
 
 impl ReadersMax {
-    /// Beside so many connections: half of them may be readers, and an eighth of these from one address. The others
-    /// are for those who come with a request and go.
+    /// Derives the limits from the connection limit: half of it in total, and an eighth of that per address. The rest
+    /// is left for ordinary requests.
     pub fn beside(connections_max: usize) -> Self {
         let all = (connections_max / 2).max(1);
         Self { all, per_address: (all / 8).max(1) }
     }
 }
 
-/// All readers. A clone is a handle to the same ones.
+/// The set of subscribers. Clones share state.
 #[derive(Clone, Debug)]
 pub(crate) struct Readers {
     max: ReadersMax,
@@ -41,17 +41,17 @@ struct Inside {
     of: BTreeMap<Option<IpAddr>, BTreeMap<u64, Arc<Place>>>,
 }
 
-/// How far a reader is.
+/// A subscriber's progress.
 #[derive(Debug)]
 struct Place {
-    /// Behind which entry it stopped to take more, and when; `None` while it has all and waits for more.
+    /// The last log index sent and when, while the subscriber is behind. `None` if it is caught up.
     behind: Mutex<Option<(u64, Instant)>>,
-    /// Its connection, where there is one.
+    /// The subscriber's connection, if any.
     connection: Option<Watch>,
     gone: CancellationToken,
 }
 
-/// One reader, as long as this lives.
+/// A subscriber's slot, released on drop.
 #[derive(Debug)]
 pub(crate) struct Seated {
     readers: Readers,
@@ -65,15 +65,16 @@ impl Readers {
         Self { max, inside: Arc::default() }
     }
 
-    /// Takes a reader in. Where there is no room, the one that is furthest behind is sent away: of the same address if
-    /// that has too many, or else of the one that has most.
+    /// Admits a subscriber. At the limit, evicts the one furthest behind: from the same address if that is at its
+    /// limit, otherwise preferably from the address with the most subscribers.
     ///
     /// # Errors
-    /// There is no room, and all have read what there is.
+    ///
+    /// Fails if the limit is reached and no subscriber is behind.
     pub(crate) fn sit(&self, address: Option<IpAddr>, connection: Option<Watch>) -> Result<Seated, Error> {
         let site = address.map(site);
         let mut inside = self.inside();
-        let full = || Error::Busy { what: "readers of events" };
+        let full = || Error::Busy { what: "event subscribers" };
         if inside.of.get(&site).is_some_and(|it| it.len() >= self.max.per_address) {
             inside.send_away(|it| *it == site).ok_or_else(full)?;
         } else if inside.n >= self.max.all {
@@ -95,7 +96,7 @@ impl Readers {
 }
 
 impl Inside {
-    /// Sends the reader away that is furthest behind, of those of these sites; `None` if none is behind.
+    /// Evicts the subscriber that is furthest behind among these sites. Returns `None` if none is behind.
     fn send_away(&mut self, sites: impl Fn(&Option<IpAddr>) -> bool) -> Option<()> {
         let of_sites = self.of.iter().filter(|(site, _)| sites(site));
         let all = of_sites.flat_map(|(site, of)| of.iter().map(|(number, place)| (*site, *number, place)));
@@ -106,7 +107,7 @@ impl Inside {
         if let Some(connection) = &place.connection {
             connection.dismiss();
         }
-        tracing::info!(address = ?site, "the laziest reader of events is sent away for another one");
+        tracing::info!(address = ?site, "evicted the slowest event subscriber to admit a new one");
         Some(())
     }
 
@@ -128,17 +129,17 @@ impl Place {
 }
 
 impl Seated {
-    /// The client took all that there was, and waits.
+    /// Marks the subscriber as caught up.
     pub(crate) fn waits(&self) {
         *self.place.behind.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
 
-    /// The client is sent something, the last of it of this entry: until it asks for more it is behind.
+    /// Records the last log index sent. The subscriber counts as behind until it polls again.
     pub(crate) fn is_sent(&self, entry: u64) {
         *self.place.behind.lock().unwrap_or_else(PoisonError::into_inner) = Some((entry, Instant::now()));
     }
 
-    /// Ends when the reader is sent away.
+    /// Completes when the subscriber is evicted.
     pub(crate) async fn gone(&self) {
         self.place.gone.cancelled().await;
     }
@@ -163,10 +164,10 @@ mod tests {
     }
 
     #[test]
-    fn the_one_furthest_behind_makes_room() {
+    fn evicts_subscriber_furthest_behind() {
         let readers = Readers::new(ReadersMax { all: 10, per_address: 3 });
         let of_one: Vec<_> = (0..3).map(|_| readers.sit(Some(address(1)), None).unwrap()).collect();
-        assert!(readers.sit(Some(address(1)), None).is_err(), "all have read what there is");
+        assert!(readers.sit(Some(address(1)), None).is_err(), "no subscriber is behind");
         assert!(readers.sit(Some(address(2)), None).is_ok());
         of_one[0].is_sent(70);
         of_one[1].is_sent(50);
@@ -182,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_reads_most_makes_room_for_others() {
+    fn evicts_from_address_with_most_subscribers() {
         let readers = Readers::new(ReadersMax { all: 6, per_address: 4 });
         let few = readers.sit(Some(address(1)), None).unwrap();
         few.is_sent(1);
@@ -190,9 +191,9 @@ mod tests {
         let other = readers.sit(Some(address(3)), None).unwrap();
         many[3].is_sent(100);
         let newcomer = readers.sit(Some(address(4)), None).unwrap();
-        assert!(is_gone(&many[3]) && !is_gone(&few), "though that one is further behind");
+        assert!(is_gone(&many[3]) && !is_gone(&few), "the busiest address is evicted first");
         let next = readers.sit(Some(address(4)), None).unwrap();
-        assert!(is_gone(&few), "nobody else is behind");
+        assert!(is_gone(&few), "no other subscriber is behind");
         assert!(readers.sit(Some(address(5)), None).is_err());
         drop((other, newcomer, next));
     }

@@ -1,4 +1,4 @@
-//! A request, taken apart once, before anything looks at it.
+//! A parsed request, shared by authorization and the handlers.
 
 use crate::images::Unpinned;
 use crate::router::routes::Params;
@@ -21,45 +21,46 @@ use wire::json;
 
 const JSON_IS_TAKEN: &str = "send JSON, with Content-Type: application/json";
 
-/// What handlers know of a request.
+/// A request as handlers see it.
 #[derive(Debug)]
 pub(crate) struct Request {
-    /// What the names in the route's path stand for.
+    /// Path parameters.
     pub(crate) params: Params,
-    /// The query.
+    /// Query parameters.
     pub(crate) query: Query,
-    /// The headers.
+    /// Request headers.
     pub(crate) headers: HeaderMap,
-    /// The body, whole.
+    /// The complete body.
     pub(crate) body: Bytes,
-    /// Where the request came from, for people.
+    /// The client's address, for display.
     pub(crate) peer: String,
-    /// Who it is from.
+    /// The caller.
     pub(crate) visitor: Visitor,
-    /// The other end of the connection, where there is one.
+    /// The connection's remote address, if any.
     pub(crate) address: Option<IpAddr>,
-    /// When it came.
+    /// When the request arrived.
     pub(crate) begun: Instant,
-    /// Nobody has read it on its way.
+    /// Whether the request arrived over a secure connection.
     pub(crate) is_secure: bool,
-    /// The connection, where there is one.
+    /// The connection, if any.
     pub(crate) connection: Option<Watch>,
-    /// The same, for something else than HTTP, where the client asks for that.
+    /// The connection, if the client requested a protocol upgrade.
     pub(crate) upgrade: Option<OnUpgrade>,
     /// The image tags that this request could not pin to a digest.
     pub(crate) unpinned: Unpinned,
 }
 
 impl Request {
-    /// Who asks.
+    /// Returns the caller's identity.
     pub(crate) fn principal(&self) -> Principal {
         self.visitor.principal.clone()
     }
 
-    /// The app that the path names.
+    /// Returns the app ID in the path.
     ///
     /// # Errors
-    /// It is no app's id.
+    ///
+    /// Fails if the ID is invalid.
     pub(crate) fn app(&self) -> Result<AppId, Error> {
         AppId::parse(&self.params.path).map_err(|error| {
             let mut problems = Problems::default();
@@ -68,26 +69,28 @@ impl Request {
         })
     }
 
-    /// The node that the path names. One that no node can have never reaches the log: no member could read it there.
+    /// Returns the node name in the path. An invalid name must not reach the log, where no server could decode it.
     ///
     /// # Errors
-    /// No node is called so.
+    ///
+    /// Returns "not found" if the name is invalid.
     pub(crate) fn node(&self) -> Result<NodeId, Error> {
         let name = &self.params.name;
         let unknown = || Error::NotFound(Missing::Node, format!("Node '{}' does not exist", name.escape_debug()));
         NodeId::is_valid(name).then(|| NodeId::new(name)).ok_or_else(unknown)
     }
 
-    /// The body as JSON.
+    /// Parses the body as JSON.
     ///
     /// # Errors
-    /// There is none, it is said to be something else, or it is not JSON.
+    ///
+    /// Fails if the body is missing, has another content type or is invalid.
     pub(crate) fn json(&self) -> Result<Value, Error> {
         if !self.is_json() {
             return Err(Error::MediaType { details: JSON_IS_TAKEN });
         }
         if self.is_encoded() {
-            return Err(Error::MediaType { details: "send it as it is, without Content-Encoding" });
+            return Err(Error::MediaType { details: "send the body without Content-Encoding" });
         }
         if self.body.trim_ascii().is_empty() {
             return Err(Error::NoBody);
@@ -95,10 +98,11 @@ impl Request {
         json::parse(&self.body).map_err(|error| Error::NotJson { details: error.to_string() })
     }
 
-    /// The body as a JSON object.
+    /// Parses the body as a JSON object.
     ///
     /// # Errors
-    /// As [`Request::json`], and anything but an object.
+    ///
+    /// Fails like [`Request::json`], or if the body is not an object.
     pub(crate) fn object(&self) -> Result<Map<String, Value>, Error> {
         match self.json()? {
             Value::Object(fields) => Ok(fields),
@@ -106,10 +110,11 @@ impl Request {
         }
     }
 
-    /// The body as a JSON array.
+    /// Parses the body as a JSON array.
     ///
     /// # Errors
-    /// As [`Request::json`], and anything but an array.
+    ///
+    /// Fails like [`Request::json`], or if the body is not an array.
     pub(crate) fn array(&self) -> Result<Vec<Value>, Error> {
         match self.json()? {
             Value::Array(items) => Ok(items),
@@ -117,24 +122,24 @@ impl Request {
         }
     }
 
-    /// Whether the body may be read as JSON; a client that says nothing means JSON, a page does not.
+    /// Returns whether the content type is JSON. A missing type counts as JSON, except from browsers.
     fn is_json(&self) -> bool {
         let Some(essence) = essence(&self.headers) else { return !origin::is_of_page(&self.headers) };
         essence == "application/json" || essence.ends_with("+json") && essence.starts_with("application/")
     }
 
-    /// Whether the body is compressed, or in another form that had to be undone first.
+    /// Returns whether the body has a content encoding, such as compression.
     fn is_encoded(&self) -> bool {
         let encoding = self.headers.get(header::CONTENT_ENCODING);
         encoding.is_some_and(|it| !it.as_bytes().trim_ascii().eq_ignore_ascii_case(b"identity"))
     }
 
-    /// Whether the body is a JSON merge patch (RFC 7396), whose `null` unsets.
+    /// Returns whether the body is a JSON merge patch (RFC 7396), in which `null` unsets a field.
     pub(crate) fn is_merge_patch(&self) -> bool {
         essence(&self.headers).is_some_and(|it| it == "application/merge-patch+json")
     }
 
-    /// Whether the client takes an answer of this type.
+    /// Returns whether the client accepts this media type.
     pub(crate) fn accepts(&self, kind: &str) -> bool {
         let family = kind.split('/').next().unwrap_or_default();
         let is_family =
@@ -151,8 +156,8 @@ impl Request {
             })
     }
 
-    /// How much the client wants one of these very types; more is better, `None` where it names none. What is of equal
-    /// quality is wanted in the order in which it stands.
+    /// Returns the client's preference for the best of these exact types: higher is better, and `None` means that none
+    /// is listed. Order breaks ties in quality.
     pub(crate) fn named(&self, kinds: &[&str]) -> Option<(u32, Reverse<usize>)> {
         let given = self.headers.get_all(header::ACCEPT).iter().filter_map(|it| it.to_str().ok());
         let ranges = given.flat_map(|it| it.split(',')).enumerate();
@@ -166,16 +171,17 @@ impl Request {
         wanted.max()
     }
 
-    /// Whether the client names this type, or a wider text type than JSON, in the first place.
+    /// Returns whether the client lists `text/plain` but not JSON.
     pub(crate) fn prefers_text(&self) -> bool {
         let accept = self.headers.get(header::ACCEPT).and_then(|it| it.to_str().ok()).unwrap_or_default();
         accept.contains("text/plain") && !accept.contains("application/json")
     }
 
-    /// Refuses what has no effect, where the client asked for it with `strict=true`.
+    /// Rejects fields that have no effect if the query has `strict=true`.
     ///
     /// # Errors
-    /// The warnings.
+    ///
+    /// Returns those warnings as validation errors.
     pub(crate) fn check_strict(&self, warnings: &[Warning]) -> Result<(), Error> {
         if self.query.flag("strict", false)? {
             let problems = Problems::of_void(warnings);
@@ -187,17 +193,18 @@ impl Request {
     }
 }
 
-/// A body's type without its parameters, in lower case.
+/// Returns the lowercase content type without parameters.
 fn essence(headers: &HeaderMap) -> Option<String> {
     let content_type = headers.get(header::CONTENT_TYPE)?.to_str().unwrap_or_default();
     Some(content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase())
 }
 
-/// Refuses types that a page may send anywhere without asking first, also where no body is read. Command line clients
-/// write one of them by themselves: it is let through where it cannot be a page's.
+/// Rejects content types that browsers send cross-origin without a preflight, even on routes that read no body. Form
+/// encoding is allowed from other clients, because command-line tools send it by default.
 ///
 /// # Errors
-/// It is one of them.
+///
+/// Fails for a rejected content type.
 pub(crate) fn check_type(headers: &HeaderMap) -> Result<(), Error> {
     let is_refused = match essence(headers).as_deref() {
         Some("text/plain" | "multipart/form-data") => true,
@@ -213,17 +220,18 @@ fn misshapen(error: &str) -> Error {
     problems.into()
 }
 
-/// A request's query, decoded.
+/// Decoded query parameters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Query(Vec<(String, String)>);
 
 impl Query {
-    /// Reads a query as forms write it.
+    /// Parses a form-encoded query.
     ///
     /// # Errors
-    /// A percent sign without two digits behind it, bytes that are no UTF-8.
+    ///
+    /// Fails on invalid percent-encoding or invalid UTF-8.
     pub(crate) fn parse(text: &str) -> Result<Self, Error> {
-        // Forms put up with anything, and would read what is no UTF-8 as something else.
+        // The form parser is lenient and would replace invalid UTF-8.
         decode(text)?;
         let pairs = form_urlencoded::parse(text.as_bytes());
         Ok(Self(
@@ -231,40 +239,41 @@ impl Query {
         ))
     }
 
-    /// Every value of a name that may stand more than once, also in the form `name[]`.
+    /// Returns all values of a parameter, including the `name[]` form.
     pub(crate) fn all(&self, name: &str) -> impl Iterator<Item = &str> {
         self.0.iter().filter(move |(it, _)| it == name).map(|(_, value)| value.as_str())
     }
 
-    /// The first value of a name.
+    /// Returns the first value of a parameter.
     pub(crate) fn first(&self, name: &str) -> Option<&str> {
         self.all(name).next()
     }
 
-    /// A boolean, in any case; a name alone means true.
+    /// Parses a Boolean parameter, ignoring case. An empty value means true.
     ///
     /// # Errors
-    /// Another word.
+    ///
+    /// Fails for any other value.
     pub(crate) fn flag(&self, name: &str, default: bool) -> Result<bool, Error> {
         match self.first(name).map(str::to_ascii_lowercase).as_deref() {
             None => Ok(default),
             Some("true" | "") => Ok(true),
             Some("false") => Ok(false),
-            Some(other) => Err(Error::Argument(format!("parameter '{name}' must be true or false, it is '{other}'"))),
+            Some(other) => Err(Error::Argument(format!("parameter '{name}' must be true or false, got '{other}'"))),
         }
     }
 }
 
-/// Splits a path at its slashes and decodes each segment: once, so that all who look see the same.
+/// Splits a path into segments and decodes each once, so that routing and authorization see the same path.
 ///
-/// A slash that is encoded is one within an id, of which clients encode every character, and none between the parts of
-/// a route: `/v2/apps/%2Fa%2Fb` is the app `/a/b`, `/v2/apps/a%2Fversions` the app `/a/versions`.
-/// Before an app's id empty segments are passed over (`/v2/apps//a` is what clients make of the id `/a`), at the end
-/// one is.
+/// An encoded slash is part of an ID, not a separator: `/v2/apps/%2Fa%2Fb` is the app `/a/b`, and
+/// `/v2/apps/a%2Fversions` is the app `/a/versions`. Empty segments before the ID are ignored (clients turn the ID `/a`
+/// into `/v2/apps//a`), as is one trailing slash.
 ///
 /// # Errors
-/// Whatever two readers might read differently, however it is written: `.` and `..`, empty segments within an id,
-/// backslashes, and percent signs that are left after decoding, which a second reader would decode again.
+///
+/// Rejects ambiguous paths, encoded or not: `.` and `..`, empty segments within an ID, backslashes, and percent signs
+/// that remain after decoding.
 pub(crate) fn segments(path: &str) -> Result<Vec<String>, Error> {
     /// `v2` and the resource.
     const BEFORE_ID: usize = 2;
@@ -287,14 +296,14 @@ pub(crate) fn segments(path: &str) -> Result<Vec<String>, Error> {
     Ok(segments)
 }
 
-/// Whether a decoded segment, which may have slashes of its own, can be read in one way only.
+/// Checks that a decoded segment, which may contain slashes, is unambiguous.
 fn check_segment(segment: &str) -> Result<(), Error> {
     let bad = |what: &str| Err(Error::Bad(format!("the path must not contain {what}")));
     if segment.contains('\\') {
         return bad("a backslash");
     }
     if segment.contains('%') {
-        return bad("'%25': it is decoded once");
+        return bad("'%25' (double encoding)");
     }
     if segment.split('/').any(str::is_empty) {
         return bad("'//' within an id");
@@ -307,7 +316,7 @@ fn check_segment(segment: &str) -> Result<(), Error> {
 
 fn decode(text: &str) -> Result<Cow<'_, str>, Error> {
     let malformed =
-        || Error::Bad("the URI is not well encoded: '%' must stand before two hexadecimal digits of UTF-8".to_owned());
+        || Error::Bad("invalid URI encoding: '%' must be followed by two hexadecimal digits, and the result must be UTF-8".to_owned());
     let is_byte = |it: &str| it.as_bytes().get(..2).is_some_and(|it| it.iter().all(u8::is_ascii_hexdigit));
     if !text.split('%').skip(1).all(is_byte) {
         return Err(malformed());
@@ -362,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn queries_are_read_as_clients_write_them() {
+    fn parses_common_query_forms() {
         let query = Query::parse("force=True&embed=a&embed[]=b%20c&scale&x=y+z&bad=maybe").unwrap();
         assert!(query.flag("force", false).unwrap());
         assert!(query.flag("scale", false).unwrap());

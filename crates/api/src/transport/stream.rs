@@ -1,5 +1,4 @@
-//! Long answers: printed piece by piece as the client reads, never whole in memory, and never on the threads that
-//! serve others.
+//! Streams large JSON responses in chunks, serialized on blocking threads as the client reads.
 
 use crate::transport::error::json_text;
 use crate::transport::panics::contain;
@@ -10,16 +9,16 @@ use futures::stream::{self, StreamExt};
 use http::{HeaderValue, StatusCode, header};
 use std::io;
 
-/// A chunk is sent as soon as it has so many bytes.
+/// Target chunk size.
 const CHUNK_BYTES: usize = 64 * 1024;
 
-/// What is still to be printed, and how.
+/// The remaining items and their serializer.
 struct Printer<I, P> {
     items: I,
     print: P,
 }
 
-/// One chunk, and what is left behind it.
+/// A chunk, and the writer for the rest.
 type Chunk<I, P> = (Vec<u8>, Option<Printer<I, P>>);
 
 impl<T, I, P> Printer<I, P>
@@ -27,7 +26,7 @@ where
     I: Iterator<Item = T> + Send + 'static,
     P: FnMut(T, &mut Vec<u8>) -> Result<(), serde_json::Error> + Send + 'static,
 {
-    /// Prints the next chunk, on a thread that may take its time.
+    /// Serializes the next chunk on a blocking thread.
     async fn next(self) -> io::Result<Chunk<I, P>> {
         let printed = tokio::task::spawn_blocking(move || contain(move || self.fill())).await;
         Ok(printed.map_err(io::Error::other)?.map_err(io::Error::other)??)
@@ -43,7 +42,7 @@ where
     }
 }
 
-/// Answers with these items, printed one after another to one JSON text. What fits into one chunk is sent whole.
+/// Streams the items as one JSON document. A response that fits in one chunk is sent whole.
 pub(crate) async fn json_of<T>(
     items: impl Iterator<Item = T> + Send + 'static,
     print: impl FnMut(T, &mut Vec<u8>) -> Result<(), serde_json::Error> + Send + 'static,
@@ -52,8 +51,8 @@ pub(crate) async fn json_of<T>(
         Ok((whole, None)) => return json_text(StatusCode::OK, whole),
         Ok((first, Some(rest))) => (first, rest),
         Err(error) => {
-            // Our own types always print; we answer all the same.
-            tracing::error!(%error, "an answer could not be written as JSON");
+            // Unreachable in practice, because wire types always serialize.
+            tracing::error!(%error, "cannot serialize response");
             return StatusCode::INTERNAL_SERVER_ERROR.into_response();
         }
     };

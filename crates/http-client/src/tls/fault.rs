@@ -1,4 +1,4 @@
-//! What was wrong with a server that was dialled by `https`, in words.
+//! Readable errors for failed TLS connections.
 
 use super::Fingerprint;
 use model::Timestamp;
@@ -7,38 +7,38 @@ use std::io;
 use tokio_rustls::rustls::pki_types::UnixTime;
 use tokio_rustls::rustls::{self, CertificateError, InvalidMessage};
 
-/// Somebody whose certificate was made by an authority that is not known here: by this one.
+/// The certificate was issued by an untrusted CA with this fingerprint.
 #[derive(Debug, thiserror::Error)]
-#[error("its certificate was made by an authority that is not known here, {0}")]
+#[error("its certificate was issued by an unknown CA, {0}")]
 pub(super) struct Stranger(pub(super) Fingerprint);
 
-/// Why a server is not taken for who it should be.
+/// Why a TLS connection to a server failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
-    /// An authority that is not known here made its certificate: this one.
-    #[error("its certificate was made by an authority that is not known here, {0}")]
+    /// The certificate was issued by an untrusted CA with this fingerprint.
+    #[error("its certificate was issued by an unknown CA, {0}")]
     Authority(Fingerprint),
-    /// Its certificate is not good at this time.
+    /// The certificate is expired or not yet valid.
     #[error("{0}")]
     Time(String),
-    /// Its certificate is for others.
-    #[error("its certificate is for {names}, and it was called {called}")]
+    /// The certificate does not match the host name.
+    #[error("its certificate is valid for {names}, not for {called}")]
     Name {
-        /// What it was called.
+        /// The requested host name.
         called: String,
-        /// For whom the certificate is.
+        /// The names in the certificate.
         names: String,
     },
-    /// It does not speak TLS.
-    #[error("it does not speak TLS")]
+    /// The server does not use TLS.
+    #[error("it does not use TLS")]
     Plain,
-    /// Something else is wrong.
+    /// Any other TLS error.
     #[error("{0}")]
     Other(String),
 }
 
 impl Fault {
-    /// What was wrong where a connection failed; `None`: TLS is not the reason.
+    /// Extracts the TLS error from a connection error. Returns `None` if TLS was not the cause.
     pub fn of(error: &(dyn Error + 'static)) -> Option<Self> {
         let of_certificate = match find(error)? {
             rustls::Error::InvalidCertificate(it) => it,
@@ -52,24 +52,24 @@ impl Fault {
                 None => Self::Other(other.to_string()),
             },
             CertificateError::ExpiredContext { time, not_after } => {
-                Self::Time(format!("its certificate was good until {}, and it is {}", shown(not_after), shown(time)))
+                Self::Time(format!("its certificate expired at {} (local time: {})", shown(not_after), shown(time)))
             }
             CertificateError::NotValidYetContext { time, not_before } => {
-                Self::Time(format!("its certificate is good from {} on, and it is {}", shown(not_before), shown(time)))
+                Self::Time(format!("its certificate is not valid until {} (local time: {})", shown(not_before), shown(time)))
             }
             CertificateError::NotValidForNameContext { expected, presented } => {
-                // As the library has them: `DnsName("a")`, `IpAddress(10.0.0.1)`.
+                // rustls formats names as `DnsName("a")` or `IpAddress(10.0.0.1)`.
                 let bare = |it: &String| it.split(['(', ')']).nth(1).unwrap_or(it).trim_matches('"').to_owned();
                 let names: Vec<_> = presented.iter().map(bare).collect();
-                let names = if names.is_empty() { "nobody".to_owned() } else { names.join(", ") };
+                let names = if names.is_empty() { "no names".to_owned() } else { names.join(", ") };
                 Self::Name { called: expected.to_str().into_owned(), names }
             }
-            other => Self::Other(format!("its certificate is not good: {other}")),
+            other => Self::Other(format!("its certificate is invalid: {other}")),
         })
     }
 }
 
-/// The library's error, however deep it lies: errors of connections hide what is in them from `source`.
+/// Finds the rustls error in a chain, including inside `io::Error`, whose `source` skips the wrapped error.
 fn find<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> {
     let inner = error.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
     let inner = inner.map(|it| -> &'a (dyn Error + 'static) { it });

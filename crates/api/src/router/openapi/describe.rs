@@ -1,29 +1,29 @@
-//! What each endpoint does, takes and answers: the table beside that of the routes.
+//! The description, parameters and responses of each endpoint in the route table.
 
 use super::operation::{DEPLOYMENT, JSON, LOCATION, Operation, Parameter, does, flag, required, text, texts, words};
 use crate::router::routes::Endpoint;
 use wire::schemas::Schema;
 use wire::{to_wire, v2, v3};
 
-const FORCE: Parameter = flag("force", "Whether a deployment that holds the app is superseded; it is 409 otherwise.");
+const FORCE: Parameter = flag("force", "Supersede a deployment that locks the app, instead of failing with 409.");
 const PROJECT: Parameter = text("project", "Only releases of this project, such as `/pay`.");
-const DAYS: Parameter = text("days", "How many days are looked at; 30 unless it is said.");
+const DAYS: Parameter = text("days", "Length of the reporting period in days. Default: 30.");
 const TO: Parameter = text("to", "Only deployments to this environment, such as `production`.");
-const STRICT: Parameter = flag("strict", "Whether fields that have no effect are refused.");
+const STRICT: Parameter = flag("strict", "Reject fields that have no effect.");
 const PARTIAL: Parameter =
-    flag("partialUpdate", "Whether fields that are not given stay as they are; they do unless it is false.");
+    flag("partialUpdate", "Keep the current values of omitted fields. Default: true.");
 const SCALE: Parameter =
-    flag("scale", "Whether the app shall have fewer instances from now on; those killed are replaced otherwise.");
+    flag("scale", "Reduce the app's instance count instead of replacing the killed instances.");
 const WIPE: Parameter =
-    flag("wipe", "Whether the persistent volumes of the instances are destroyed; not together with `scale`.");
+    flag("wipe", "Destroy the instances' persistent volumes. Cannot be combined with `scale`.");
 const EMBED: Parameter = words(
     "embed",
-    "What is printed beside the definition.",
+    "Data to include in addition to the definition.",
     &["apps.tasks", "apps.lastTaskFailure", "apps.failures", "apps.readiness", "apps.taskStats"],
 );
 const GROUP_EMBED: Parameter = words(
     "embed",
-    "What is printed of the group, and beside the definitions of its apps; groups, apps and pods if none is named.",
+    "Data to include for the group and its apps. Default: groups, apps and pods.",
     &[
         "group.groups",
         "group.apps",
@@ -36,26 +36,26 @@ const GROUP_EMBED: Parameter = words(
         "group.apps.taskStats",
     ],
 );
-const CALLBACK: Parameter = required("callbackUrl", "Where events are posted to: an `http` URL.");
+const CALLBACK: Parameter = required("callbackUrl", "The `http` URL to post events to.");
 
-/// The endpoint's own words.
+/// Returns the description of an endpoint.
 pub(super) fn describe(endpoint: Endpoint) -> Operation {
     use Endpoint as It;
     let tasks = [(JSON, Schema::of::<v2::TaskList>()), ("text/plain", Schema::Text)];
-    let killed = "What was killed; with `scale`, the deployment that lowers the number of instances.";
+    let killed = "The killed tasks, or with `scale`, the deployment that scales the app down.";
     match endpoint {
         It::AppCreate => does("Creates an app")
             .query(&[FORCE, STRICT])
             .reads(Schema::Definition)
             .creates(Schema::of::<v2::AppInfo>())
             .fails(&[409, 422]),
-        It::AppDelete => does("Deletes an app and its instances; force is true unless it is said to be false")
+        It::AppDelete => does("Deletes an app and its instances (force defaults to true)")
             .query(&[FORCE])
             .deploys()
             .fails(&[404, 409, 422]),
         It::AppExplain => {
-            does("Says why an app is as it is, node by node, and which change would place what it misses")
-                .answers(200, "Why.", Schema::of::<v3::Explanation>())
+            does("Explains an app's status per node and suggests changes that would place its missing instances")
+                .answers(200, "The explanation.", Schema::of::<v3::Explanation>())
                 .fails(&[404])
         }
         It::AppGet => does("Shows an app with its instances")
@@ -64,58 +64,58 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
             .fails(&[404]),
         It::AppList => does("Lists apps")
             .query(&[
-                text("id", "Part of the id."),
-                text("cmd", "Part of the command, in any case."),
-                text("label", "A selector, such as `team==pay,tier in (a,b)`."),
+                text("id", "Substring of the ID."),
+                text("cmd", "Substring of the command, ignoring case."),
+                text("label", "A label selector, such as `team==pay,tier in (a,b)`."),
                 EMBED,
             ])
-            .answers(200, "The apps, by id.", Schema::of::<v2::AppList>())
+            .answers(200, "The apps, sorted by ID.", Schema::of::<v2::AppList>())
             .fails(&[422]),
-        It::AppListBelow => does("Lists the apps below a group, at any depth").query(&[EMBED]).answers(
+        It::AppListBelow => does("Lists the apps in a group and its subgroups").query(&[EMBED]).answers(
             200,
-            "The apps, by id.",
+            "The apps, sorted by ID.",
             Schema::of::<v2::AppStar>(),
         ),
-        It::AppPatch => does("Changes parts of an app; as a merge patch it unsets fields with null")
+        It::AppPatch => does("Updates fields of an app; in a merge patch, null unsets a field")
             .query(&[FORCE, STRICT])
             .patches(Schema::Update)
             .deploys()
             .fails(&[404, 409]),
-        It::AppPatchMany => does("Changes parts of several apps in one deployment")
+        It::AppPatchMany => does("Updates fields of several apps in one deployment")
             .query(&[FORCE, STRICT])
             .patches(Schema::Updates)
             .deploys()
             .fails(&[404, 409]),
-        It::AppPut => does("Changes an app, creates it, or rolls it back to a version")
+        It::AppPut => does("Updates or creates an app, or rolls it back to a version")
             .query(&[FORCE, PARTIAL, STRICT])
             .reads(Schema::Update)
             .deploys()
             .creates(Schema::of::<v2::DeploymentResult>())
             .fails(&[404, 409]),
-        It::AppPutMany => does("Changes or creates several apps in one deployment")
+        It::AppPutMany => does("Updates or creates several apps in one deployment")
             .query(&[FORCE, PARTIAL, STRICT])
             .reads(Schema::Updates)
             .deploys()
             .creates(Schema::of::<v2::DeploymentResult>())
             .fails(&[404, 409]),
         It::AppRestart => does("Replaces all instances of an app").query(&[FORCE]).deploys().fails(&[404, 409, 422]),
-        It::AppSummary => does("Shows how an app or a pod is, in short")
+        It::AppSummary => does("Shows the summary and status of an app or pod")
             .answers(200, "The app.", Schema::of::<v3::AppSummary>())
             .fails(&[404]),
-        It::AppSummaryList => does("Lists apps and pods in short, with how each is")
+        It::AppSummaryList => does("Lists summaries and statuses of apps and pods")
             .query(&[
-                text("kind", "`app` or `pod` only."),
-                text("group", "Only those in this group, at any depth."),
-                texts("status", "Only those with one of these statuses."),
-                text("label", "A selector, such as `team==pay,tier in (a,b)`."),
-                text("text", "Part of the id, the image or the command, in any case."),
+                text("kind", "Only this kind: `app` or `pod`."),
+                text("group", "Only apps in this group or its subgroups."),
+                texts("status", "Only apps with one of these statuses."),
+                text("label", "A label selector, such as `team==pay,tier in (a,b)`."),
+                text("text", "Substring of the ID, image or command, ignoring case."),
             ])
-            .answers(200, "The apps, by id.", Schema::of::<v3::AppSummaryList>())
+            .answers(200, "The apps, sorted by ID.", Schema::of::<v3::AppSummaryList>())
             .fails(&[422]),
         It::AppRollBack => does("Rolls an app, or all apps of a group, back to an earlier version and pins them there")
             .query(&[FORCE])
             .reads(Schema::of::<v3::RollbackRequest>())
-            .answers_with(202, "It is accepted.", Schema::of::<v3::Rollback>(), &[DEPLOYMENT, LOCATION])
+            .answers_with(202, "The rollback is accepted.", Schema::of::<v3::Rollback>(), &[DEPLOYMENT, LOCATION])
             .fails(&[404, 409]),
         It::AppTaskDelete => does("Kills one instance of an app")
             .query(&[SCALE, FORCE, WIPE])
@@ -124,278 +124,281 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
         It::AppTaskList => {
             does("Lists an app's instances").answers_in(200, "The instances.", &tasks).fails(&[404, 406])
         }
-        It::AppTaskListBelow => does("Lists the instances of all apps below a group, at any depth")
+        It::AppTaskListBelow => does("Lists the instances of all apps in a group and its subgroups")
             .answers_in(200, "The instances.", &tasks)
             .fails(&[406]),
         It::AppTasksDelete => does("Kills an app's instances")
-            .query(&[text("host", "Only those on this host."), SCALE, FORCE, WIPE])
+            .query(&[text("host", "Only instances on this host."), SCALE, FORCE, WIPE])
             .answers(200, killed, Schema::either::<v2::TaskList, v2::DeploymentResult>())
             .fails(&[404, 409, 422]),
         It::AppVersionGet => {
             does("Shows a stored version of an app").answers(200, "The version.", Schema::of::<v2::App>()).fails(&[404])
         }
         It::AppVersionHistory => {
-            does("Lists the stored versions of an app or pod: who asked, of which commit and build, and how it ended")
+            does("Lists the stored versions of an app or pod with their requester, commit, build and outcome")
                 .answers(200, "The versions, newest first.", Schema::of::<v3::VersionList>())
                 .fails(&[404])
         }
         It::AppVersionList => does("Lists an app's stored versions, newest first")
             .answers(200, "The versions.", Schema::of::<v2::VersionList>())
             .fails(&[404]),
-        It::Deploy => does("Makes apps as they are described, or changes parts of them, in one deployment")
+        It::Deploy => does("Creates, replaces or patches apps in one deployment")
             .query(&[STRICT])
             .reads(Schema::Deploy)
             .accepts_order()
             .fails(&[403, 404, 409, 412]),
-        It::Plan => does("Says what the same request would do as a deployment, and changes nothing")
+        It::Plan => does("Performs a dry run of a deploy request")
             .query(&[STRICT])
             .reads(Schema::Deploy)
-            .answers(200, "What would happen.", Schema::of::<v3::Plan>())
+            .answers(200, "The planned changes.", Schema::of::<v3::Plan>())
             .fails(&[404, 409]),
-        It::DeploymentCancel => does("Rolls a deployment back; with force, ends it where it stands")
-            .query(&[flag("force", "Whether it ends where it stands, and nothing is reverted.")])
+        It::DeploymentCancel => does("Rolls back a deployment, or with force, cancels it without a rollback")
+            .query(&[flag("force", "Cancel the deployment without reverting its changes.")])
             .deploys()
-            .answers_empty(202, "It ended where it stood.")
+            .answers_empty(202, "The deployment was cancelled without a rollback.")
             .fails(&[404, 409, 422]),
-        It::DeploymentContinue => does("Lets a deployment that is paused go on")
+        It::DeploymentContinue => does("Resumes a paused deployment")
             .answers(200, "The deployment.", Schema::of::<v3::Deployment>())
             .fails(&[404, 409]),
-        It::DeploymentEnd => does("Ends a deployment where it stands")
+        It::DeploymentEnd => does("Cancels a deployment without rolling it back")
             .answers(200, "The deployment.", Schema::of::<v3::Deployment>())
             .fails(&[404, 409, 422]),
-        It::DeploymentEvents => does("Streams what happens in a deployment, as server-sent events, until its result")
+        It::DeploymentEvents => does("Streams a deployment's progress as server-sent events until it finishes")
             .answers_in(
                 200,
-                "Events; the last is `result`, with the deployment.",
+                "Events. The last is `result`, which contains the deployment.",
                 &[("text/event-stream", Schema::of::<v3::ClusterEvent>())],
             )
-            .answers_empty(204, "The client has all of it.")
+            .answers_empty(204, "The client has already received all events.")
             .fails(&[404, 503]),
-        It::DeploymentExplain => does("Says what a deployment waits for, or why it failed")
-            .answers(200, "Why.", Schema::of::<v3::Account>())
+        It::DeploymentExplain => does("Explains why a deployment is waiting or has failed")
+            .answers(200, "The explanation.", Schema::of::<v3::Account>())
             .fails(&[404]),
-        It::DeploymentGet => does("Shows a deployment, also one that has ended")
+        It::DeploymentGet => does("Shows an active or finished deployment")
             .query(&[text(
                 "wait",
-                "Answer when it has ended, or after so long: `30s`, `10m`, at most `1h`. Empty lines may stand before the JSON.",
+                "Respond when the deployment finishes or after this duration, such as `30s` or `10m` (maximum `1h`). \
+                 Blank lines may precede the JSON.",
             )])
             .answers(200, "The deployment.", Schema::of::<v3::Deployment>())
             .fails(&[404, 422]),
-        It::DeploymentHistory => does("Lists deployments, also those that have ended, oldest first").answers(
+        It::DeploymentHistory => does("Lists active and finished deployments, oldest first").answers(
             200,
             "The deployments.",
             Schema::of::<v3::DeploymentList>(),
         ),
-        It::DeploymentList => does("Lists the deployments under way").answers(
+        It::DeploymentList => does("Lists the deployments in progress").answers(
             200,
             "The deployments.",
             Schema::of::<Vec<v2::Deployment>>(),
         ),
-        It::ErrorPage => does("Says what the code of an error means, and what to do")
+        It::ErrorPage => does("Explains an error code and how to fix the error")
             .query(&[
-                text("before", "Only those that were accepted before this moment, also those that are older than the cluster remembers."),
-                text("limit", "With `before`: so many, the newest; 100."),
-                text("app", "Only those that change this app or pod."),
+                text("before", "Only deployments accepted before this time, including archived ones."),
+                text("limit", "With `before`: the number of most recent deployments to return. Default: 100."),
+                text("app", "Only deployments that change this app or pod."),
             ])
             .local()
             .answers_in(200, "The page, as Markdown.", &[("text/markdown", Schema::Text)])
             .fails(&[404]),
-        It::DeploymentPause => does("Holds a deployment where it is: it launches and stops nothing for its change")
+        It::DeploymentPause => does("Pauses a deployment, so that it starts and stops no more instances")
             .answers(200, "The deployment.", Schema::of::<v3::Deployment>())
             .fails(&[404, 409]),
-        It::DeploymentRollback => does("Takes back what a deployment under way changes, by a new one")
-            .answers(202, "The deployment that does so.", Schema::of::<v3::Deployment>())
+        It::DeploymentRollback => does("Starts a deployment that reverts a deployment in progress")
+            .answers(202, "The rollback deployment.", Schema::of::<v3::Deployment>())
             .fails(&[404, 409, 422]),
-        It::Events => does("Streams what happens, as server-sent events")
+        It::Events => does("Streams Marathon-compatible events as server-sent events")
             .query(&[
                 texts("event_type", "Only events of this type."),
-                words("plan-format", "`light` leaves groups out of plans.", &["light"]),
+                words("plan-format", "`light` omits groups from plans.", &["light"]),
             ])
             .answers_in(
                 200,
-                "Events, each an object of schema `Event`, until either side ends.",
+                "A stream of `Event` objects, until either side disconnects.",
                 &[("text/event-stream", Schema::of::<v2::Event>())],
             )
-            .redirects("This member does not lead; the leader has the events."),
-        It::Happenings => does("Tells what happened and what happens, in sentences, oldest first")
+            .redirects("This server is not the leader; get events from the leader."),
+        It::Happenings => does("Lists or streams cluster events with readable messages, oldest first")
             .query(&[
-                text("app", "Only what is about this app or group, or what is in it."),
-                text("node", "Only what happened on this node."),
+                text("app", "Only events about this app, or this group and its contents."),
+                text("node", "Only events on this node."),
                 words("type", "Only events of this type.", &to_wire::TYPES),
-                text("since", "Only what happened then or later: `2026-11-28T12:00:00Z`, or a time ago such as `10m`."),
-                text("tail", "Only the last so many, and what comes; 10 000 at most, and where nothing is said."),
-                text("after", "Behind the event of this id; as the header `Last-Event-ID`."),
-                flag("follow", "Whether what comes is told as well, until either side ends."),
+                text("since", "Only events at or after this time: a timestamp such as `2026-11-28T12:00:00Z` or a duration \
+                         such as `10m`."),
+                text("tail", "Number of past events to return. Default and maximum: 10,000."),
+                text("after", "Resume after this event ID, like the `Last-Event-ID` header."),
+                flag("follow", "Keep streaming new events until either side disconnects."),
             ])
             .answers_in(
                 200,
-                "Events: as an object a line, or as server-sent events.",
+                "Events as NDJSON or server-sent events.",
                 &[
                     ("application/x-ndjson", Schema::of::<v3::ClusterEvent>()),
                     ("text/event-stream", Schema::of::<v3::ClusterEvent>()),
                 ],
             )
             .fails(&[406, 422]),
-        It::GroupApps => does("Lists the apps in a group, at any depth")
+        It::GroupApps => does("Lists the apps in a group and its subgroups")
             .query(&[GROUP_EMBED])
-            .answers(200, "The apps, by id.", Schema::of::<Vec<v2::App>>())
+            .answers(200, "The apps, sorted by ID.", Schema::of::<Vec<v2::App>>())
             .fails(&[404]),
-        It::GroupCreate => does("Creates a group with what is in it")
+        It::GroupCreate => does("Creates a group and its contents")
             .query(&[FORCE, STRICT])
             .reads(Schema::Group)
             .creates(Schema::of::<v2::DeploymentResult>())
             .fails(&[404, 403, 409]),
-        It::GroupDelete => does("Deletes a group and what is in it").query(&[FORCE]).deploys().fails(&[404, 409, 422]),
-        It::GroupGet => does("Shows a group and what is in it")
+        It::GroupDelete => does("Deletes a group and its contents").query(&[FORCE]).deploys().fails(&[404, 409, 422]),
+        It::GroupGet => does("Shows a group and its contents")
             .query(&[GROUP_EMBED])
             .answers(200, "The group.", Schema::of::<v2::GroupInfo>())
             .fails(&[404]),
-        It::GroupPatch => does("Says whether a group's name is its apps' role; they have none")
+        It::GroupPatch => does("Accepts Marathon's group role setting, which has no effect")
             .reads(Schema::Object)
             .answers_empty(200, "Nothing changes.")
             .fails(&[404]),
-        It::GroupPut => does("Changes a group and what is in it, creates it, scales it, or makes it what it was")
-            .query(&[FORCE, STRICT, flag("dryRun", "Whether only the steps are told, and nothing happens.")])
+        It::GroupPut => does("Updates, creates, scales or rolls back a group")
+            .query(&[FORCE, STRICT, flag("dryRun", "Return the deployment steps without changing anything.")])
             .reads(Schema::Group)
             .deploys_or::<v2::DeploymentSteps>()
             .fails(&[403, 404, 409]),
-        It::GroupRestore => does("Makes a group what it was at a version of the tree")
+        It::GroupRestore => does("Rolls a group back to a version of the group tree")
             .query(&[FORCE])
             .deploys()
             .fails(&[403, 404, 409, 422]),
-        It::GroupVersionGet => does("Shows a group as it was at a version of the tree")
+        It::GroupVersionGet => does("Shows a group at a version of the group tree")
             .query(&[GROUP_EMBED])
             .answers(200, "The group.", Schema::of::<v2::GroupInfo>())
             .fails(&[404, 422]),
-        It::GroupVersionList => does("Lists the kept versions of the tree of groups and apps, newest first")
+        It::GroupVersionList => does("Lists the stored versions of the group tree, newest first")
             .answers(200, "The versions.", Schema::of::<Vec<String>>())
             .fails(&[404]),
-        It::Help => does("Shows this list").local().answers_in(200, "A page.", &[("text/html", Schema::Text)]),
-        It::Info => does("Says what this server is").answers(200, "What it is.", Schema::of::<v2::Info>()),
-        It::InstanceExec => does("Runs a command inside of a container, over a WebSocket; where the node's operator allows it")
+        It::Help => does("Shows this list").local().answers_in(200, "An HTML page.", &[("text/html", Schema::Text)]),
+        It::Info => does("Shows the server's version and configuration").answers(200, "Server information.", Schema::of::<v2::Info>()),
+        It::InstanceExec => does("Runs a command in a container over a WebSocket, if the node allows it")
             .query(&[
-                texts("command", "A word of the command line; as often as it has words. A shell where there is none."),
-                flag("tty", "Whether it has a terminal."),
-                text("width", "Characters in a line of that terminal; 80."),
-                text("height", "Lines of that terminal; 24."),
-                text("container", "Of a pod: in this container."),
-                text("user", "As this user of the container: a name, an id, or `id:group`."),
-                text("as", "Who asks, where no header can say it: as `Ekiden-User`."),
+                texts("command", "One argument of the command; repeat for each. Default: a shell."),
+                flag("tty", "Allocate a terminal."),
+                text("width", "Terminal width in columns. Default: 80."),
+                text("height", "Terminal height in rows. Default: 24."),
+                text("container", "The container to use in a pod."),
+                text("user", "The user to run as: a name, a UID, or `uid:group`."),
+                text("as", "Alternative to the `Ekiden-User` header for clients that cannot set headers."),
             ])
-            .answers_empty(101, "The conversation begins: docs/exec.md has its messages.")
+            .answers_empty(101, "The session starts. docs/exec.md describes its messages.")
             .fails(&[403, 404, 409, 422, 426]),
-        It::InstanceExplain => does("Says how an instance is, or why it ended")
-            .answers(200, "Why.", Schema::of::<v3::Account>())
+        It::InstanceExplain => does("Explains an instance's status, or why it terminated")
+            .answers(200, "The explanation.", Schema::of::<v3::Account>())
             .fails(&[404]),
-        It::Leader => does("Says who leads").answers(200, "The leader.", Schema::of::<v2::LeaderInfo>()).fails(&[404]),
-        It::LeaderAbdicate => does("Hands leadership over to another member")
-            .query(&[text("backup", "A URI; no effect."), text("restore", "A URI; no effect.")])
-            .answers(200, "Another member leads.", Schema::of::<v2::Message>())
+        It::Leader => does("Shows the current leader").answers(200, "The leader.", Schema::of::<v2::LeaderInfo>()).fails(&[404]),
+        It::LeaderAbdicate => does("Transfers leadership to another server")
+            .query(&[text("backup", "A URI. Ignored."), text("restore", "A URI. Ignored.")])
+            .answers(200, "Leadership was transferred.", Schema::of::<v2::Message>())
             .fails(&[422]),
-        It::SessionBegin => does("Has a browser keep a token, out of reach of its pages' scripts")
+        It::SessionBegin => does("Starts a browser session by storing a token in an HttpOnly cookie")
             .reads(Schema::of::<v3::SessionRequest>())
             .answers_with(
                 200,
-                "Who the token is from, and what he may do.",
+                "The token's owner and permissions.",
                 Schema::of::<v3::Session>(),
-                &[("Set-Cookie", "The cookie that has the token.")],
+                &[("Set-Cookie", "The session cookie.")],
             )
             .fails(&[401]),
-        It::SessionEnd => does("Has a browser forget its token; who has logged in is logged out")
-            .query(&[flag("everywhere", "Whether all other logins of the same person end as well.")])
-            .answers_empty(204, "It has none any more.")
+        It::SessionEnd => does("Ends a browser session and revokes its token if it came from single sign-on")
+            .query(&[flag("everywhere", "Also end the user's other single sign-on sessions.")])
+            .answers_empty(204, "The session has ended.")
             .fails(&[422]),
         It::SessionGet => {
-            does("Says who asks, and what he may do").answers(200, "Who.", Schema::of::<v3::Session>()).fails(&[])
+            does("Shows the caller's identity and permissions").answers(200, "The session.", Schema::of::<v3::Session>()).fails(&[])
         }
-        It::LoginBegin => does("Begins to log a browser in by the identity provider")
+        It::LoginBegin => does("Starts a single sign-on login in a browser")
             .answers_with(
                 200,
-                "Where the browser goes now.",
+                "The provider's authorization URL.",
                 Schema::of::<v3::LoginBegun>(),
-                &[("Set-Cookie", "The cookie by which it is known when it comes back.")],
+                &[("Set-Cookie", "A cookie that identifies the login when the browser returns.")],
             )
             .fails(&[404, 500]),
-        It::LoginFinish => does("Logs a browser in that comes back from the identity provider")
+        It::LoginFinish => does("Completes a browser login with the provider's authorization code")
             .reads(Schema::of::<v3::LoginRequest>())
             .answers_with(
                 200,
-                "Who it is, and what he may do.",
+                "The user's identity and permissions.",
                 Schema::of::<v3::Session>(),
-                &[("Set-Cookie", "The cookie that has the token.")],
+                &[("Set-Cookie", "The session cookie.")],
             )
             .fails(&[403, 404, 500]),
-        It::LoginOfDevice => does("Begins to log a command line in: its person types a code at the identity provider's")
-            .answers(200, "Where, and which.", Schema::of::<v3::DeviceLogin>())
+        It::LoginOfDevice => does("Starts a device login, in which the user enters a code at the identity provider")
+            .answers(200, "The verification URL and user code.", Schema::of::<v3::DeviceLogin>())
             .fails(&[404, 500]),
-        It::LoginLook => does("Asks whether the person of a command line has typed its code")
+        It::LoginLook => does("Polls a device login")
             .reads(Schema::of::<v3::DeviceRequest>())
-            .answers(200, "He has: the token.", Schema::of::<v3::DeviceAnswer>())
-            .answers(202, "Not yet.", Schema::of::<v3::DeviceAnswer>())
+            .answers(200, "The login is complete; the response contains the token.", Schema::of::<v3::DeviceAnswer>())
+            .answers(202, "The login is pending.", Schema::of::<v3::DeviceAnswer>())
             .fails(&[403, 404, 500]),
-        It::Audit => does("Tells who changed something, or was not let")
+        It::Audit => does("Lists audit log entries for changes and denied requests")
             .query(&[
-                text("user", "Only what this one did."),
-                flag("denied", "Only what was refused because of who asked."),
-                text("since", "Only what happened then or later: `2026-11-28T12:00:00Z`, or a time ago such as `10m`."),
-                text("tail", "Only the last so many; 1000 at most, and where nothing is said."),
-                flag("own", "Only what the member that is asked has written down."),
+                text("user", "Only requests by this user."),
+                flag("denied", "Only denied requests."),
+                text("since", "Only requests at or after this time: a timestamp such as `2026-11-28T12:00:00Z` or a \
+                         duration such as `10m`."),
+                text("tail", "Number of most recent entries to return. Default and maximum: 1000."),
+                flag("own", "Only entries recorded by the server that receives this request."),
             ])
-            .answers(200, "The requests, the latest last.", Schema::of::<v3::Audit>())
+            .answers(200, "The entries, oldest first.", Schema::of::<v3::Audit>())
             .fails(&[422]),
-        It::TokenAdd => does("Makes a token, by which a user is known")
+        It::TokenAdd => does("Creates an API token")
             .reads(Schema::of::<v3::TokenRequest>())
-            .answers_with(201, "The token: it is not told again.", Schema::of::<v3::Token>(), &[LOCATION])
+            .answers_with(201, "The token. Its secret is returned only once.", Schema::of::<v3::Token>(), &[LOCATION])
             .fails(&[409]),
         It::TokenList => {
-            does("Lists tokens, without themselves").answers(200, "The tokens, by name.", Schema::of::<v3::TokenList>())
+            does("Lists tokens without their secrets").answers(200, "The tokens, sorted by name.", Schema::of::<v3::TokenList>())
         }
-        It::TokenRevoke => does("Revokes a token: its owner may do nothing any more")
-            .answers_empty(204, "It is good for nothing.")
+        It::TokenRevoke => does("Revokes a token")
+            .answers_empty(204, "The token is revoked.")
             .fails(&[404, 409]),
-        It::SecretGet => does("Shows a secret: its versions, and who has it; never a value")
+        It::SecretGet => does("Shows a secret's versions and the apps that use it, but never its value")
             .answers(200, "The secret.", Schema::of::<v3::Secret>())
             .fails(&[404]),
-        It::SecretList => does("Lists secrets: their versions, and who has them; never a value").answers(
+        It::SecretList => does("Lists secrets with their versions and the apps that use them, but never their values").answers(
             200,
-            "The secrets, by path.",
+            "The secrets, sorted by path.",
             Schema::of::<v3::SecretList>(),
         ),
-        It::SecretRemove => does("Removes a secret that nobody has, with all its values")
-            .answers_empty(204, "It is gone.")
+        It::SecretRemove => does("Removes an unused secret and all its versions")
+            .answers_empty(204, "The secret is removed.")
             .fails(&[404, 409]),
-        It::SecretSet => does("Gives a secret a value, or another one")
+        It::SecretSet => does("Creates or updates a secret")
             .query(&[FORCE])
             .reads(Schema::of::<v3::SecretRequest>())
-            .answers_with(201, "It is new.", Schema::of::<v3::Secret>(), &[LOCATION])
-            .answers_with(200, "It has another value.", Schema::of::<v3::Secret>(), &[LOCATION, DEPLOYMENT])
+            .answers_with(201, "The secret was created.", Schema::of::<v3::Secret>(), &[LOCATION])
+            .answers_with(200, "The secret was updated.", Schema::of::<v3::Secret>(), &[LOCATION, DEPLOYMENT])
             .fails(&[403, 409]),
-        It::PolicyGet => does("Shows what apps of a group may ask for, and how much they take")
+        It::PolicyGet => does("Shows a group's run policy and resource usage")
             .answers(200, "The run policy.", Schema::of::<v3::RunPolicy>())
             .fails(&[404]),
-        It::PolicyList => does("Lists run policies: what apps may ask for, by group").answers(
+        It::PolicyList => does("Lists run policies").answers(
             200,
-            "The run policies, by path.",
+            "The run policies, sorted by path.",
             Schema::of::<v3::RunPolicyList>(),
         ),
-        It::PolicyRemove => does("Removes a run policy: those of the groups around it go on holding")
-            .answers_empty(204, "It is gone.")
+        It::PolicyRemove => does("Removes a run policy; the policies of parent groups still apply")
+            .answers_empty(204, "The policy is removed.")
             .fails(&[404]),
-        It::PolicySet => does("Says what apps of a group may ask for, and how much they may take together")
+        It::PolicySet => does("Sets a group's run policy: the features its apps may use and their total quota")
             .reads(Schema::of::<v3::RunPolicy>())
-            .answers_with(200, "It holds.", Schema::of::<v3::RunPolicy>(), &[LOCATION])
+            .answers_with(200, "The policy is in effect.", Schema::of::<v3::RunPolicy>(), &[LOCATION])
             .fails(&[403]),
-        It::DataList => does("Lists snapshots of apps' data: those of all nodes' stores, and those that are being made")
-            .query(&[text("name", "Only those of this name, such as `/staging-db`.")])
+        It::DataList => does("Lists data snapshots on all nodes, including those in progress")
+            .query(&[text("name", "Only snapshots with this name, such as `/staging-db`.")])
             .answers(200, "The snapshots.", Schema::of::<v3::DataList>())
             .fails(&[422]),
-        It::DataRemove => does("Removes a snapshot of an app's data from every store that has it")
-            .query(&[required("taken", "When it was taken, such as `2026-12-24T13:05:00.000Z`.")])
-            .answers_empty(204, "It is gone.")
+        It::DataRemove => does("Removes a data snapshot from every store")
+            .query(&[required("taken", "The time of the snapshot, such as `2026-12-24T13:05:00.000Z`.")])
+            .answers_empty(204, "The snapshot is removed.")
             .fails(&[409, 422]),
-        It::DataTake => does("Takes a snapshot of an app's data; `GET` says how that goes on")
+        It::DataTake => does("Starts a snapshot of an app's data; use `GET` to follow its progress")
             .reads(Schema::of::<v3::DataRequest>())
-            .answers(202, "It is being made.", Schema::of::<v3::DataSnapshot>())
+            .answers(202, "The snapshot has started.", Schema::of::<v3::DataSnapshot>())
             .fails(&[404, 409]),
         It::ImportCancel => does("Cancels the running import and returns the app to its previous volumes")
             .answers(200, "The cancelled import.", Schema::of::<v3::Import>())
@@ -418,86 +421,87 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
             .reads(Schema::of::<v3::VolumeRestoreRequest>())
             .answers(200, "The volumes are restored.", Schema::of::<v3::VolumeRestore>())
             .fails(&[403, 404, 409]),
-        It::PerfReportAdd => does("Keeps what a comparison has shown of an app's build")
+        It::PerfReportAdd => does("Stores a performance comparison report for an app")
             .reads(Schema::of::<v3::PerfReportRequest>())
-            .answers(201, "It is kept.", Schema::of::<v3::PerfReport>()),
-        It::PerfReportList => does("Lists what comparisons have shown of apps' builds, the newest first")
-            .query(&[text("app", "Only those of this app, such as `/pay/api`.")])
+            .answers(201, "The report is stored.", Schema::of::<v3::PerfReport>()),
+        It::PerfReportList => does("Lists performance comparison reports, newest first")
+            .query(&[text("app", "Only reports for this app, such as `/pay/api`.")])
             .answers(200, "The reports.", Schema::of::<v3::PerfReportList>())
             .fails(&[422]),
-        It::ReleaseGet => does("Shows a release: its notes, its app file and its images")
+        It::ReleaseGet => does("Shows a release with its notes, app file and images")
             .answers(200, "The release.", Schema::of::<v3::Release>())
             .fails(&[404]),
-        It::ReleaseList => does("Lists what builds have made, the newest first")
+        It::ReleaseList => does("Lists releases, newest first")
             .query(&[PROJECT])
             .answers(200, "The releases, without their contents.", Schema::of::<v3::ReleaseList>())
             .fails(&[422]),
-        It::ReleasePut => does("Keeps what a build has made, under a name; a commit has one release")
+        It::ReleasePut => does("Creates a release; each commit has at most one")
             .reads(Schema::of::<v3::ReleaseRequest>())
-            .answers_with(201, "It is new.", Schema::of::<v3::Release>(), &[LOCATION])
-            .answers_with(200, "The commit has this one already.", Schema::of::<v3::Release>(), &[LOCATION])
+            .answers_with(201, "The release was created.", Schema::of::<v3::Release>(), &[LOCATION])
+            .answers_with(200, "The commit's existing release.", Schema::of::<v3::Release>(), &[LOCATION])
             .fails(&[409]),
-        It::Flow => does("Says how long changes take until customers have them, and where that time goes")
+        It::Flow => does("Shows release lead times, broken down by stage")
             .query(&[DAYS, TO])
-            .answers(200, "What is remembered of it.", Schema::of::<v3::Flow>())
+            .answers(200, "Statistics over the retained history.", Schema::of::<v3::Flow>())
             .fails(&[422]),
-        It::EnvironmentGet => does("Shows an environment: its apps, and where they are found")
+        It::EnvironmentGet => does("Shows an environment with its apps and their addresses")
             .answers(200, "The environment.", Schema::of::<v3::Environment>())
             .fails(&[404]),
-        It::EnvironmentList => does("Lists environments: groups that go as a whole, such as previews").answers(
+        It::EnvironmentList => does("Lists environments, such as previews: groups that are removed as a unit").answers(
             200,
-            "The environments, by path.",
+            "The environments, sorted by path.",
             Schema::of::<v3::EnvironmentList>(),
         ),
-        It::EnvironmentPut => does("Makes an environment of copies of a group's apps, changes some, or has it go on for longer")
+        It::EnvironmentPut => does("Creates an environment from copies of a group's apps, updates it, or extends its lifetime")
             .reads(Schema::of::<v3::EnvironmentRequest>())
-            .answers(200, "It goes on, and nothing is deployed.", Schema::of::<v3::Environment>())
+            .answers(200, "The environment is updated; no deployment was needed.", Schema::of::<v3::Environment>())
             .accepts_order()
             .fails(&[403, 404, 409]),
-        It::EnvironmentRemove => does("Ends an environment: nothing of it is left")
+        It::EnvironmentRemove => does("Removes an environment and everything in it")
             .accepts_order()
-            .answers_empty(204, "There was nothing in it.")
+            .answers_empty(204, "The environment was empty.")
             .fails(&[404, 409]),
-        It::LockAdd => does("Locks an app, a pod or a group against changes by others, or pins an app or a pod")
+        It::LockAdd => does("Locks an app, pod or group against changes by other users, or pins an app or pod")
             .reads(Schema::of::<v3::LockRequest>())
-            .answers_with(201, "It is locked.", Schema::of::<v3::Lock>(), &[LOCATION])
-            .answers_with(200, "The lock that was there holds for longer.", Schema::of::<v3::Lock>(), &[LOCATION])
+            .answers_with(201, "The lock was acquired.", Schema::of::<v3::Lock>(), &[LOCATION])
+            .answers_with(200, "The existing lock was extended.", Schema::of::<v3::Lock>(), &[LOCATION])
             .fails(&[403, 404, 409]),
-        It::LockDelete => does("Ends a lock, or unpins")
-            .query(&[text("break", "Why it is ended although it is somebody else's.")])
-            .answers_empty(204, "It holds nothing any more.")
+        It::LockDelete => does("Releases a lock or removes a pin")
+            .query(&[text("break", "The reason for breaking another user's lock.")])
+            .answers_empty(204, "The lock is released.")
             .fails(&[404, 409, 422]),
         It::LockGet => does("Shows a lock or a pin").answers(200, "The lock.", Schema::of::<v3::Lock>()).fails(&[404]),
         It::LockList => does("Lists locks and pins")
-            .query(&[text("path", "Only those on this app, pod or group, around it, or in it.")])
+            .query(&[text("path", "Only locks on this path, its parent groups or its contents.")])
             .answers(200, "The locks, oldest first.", Schema::of::<v3::LockList>())
             .fails(&[422]),
-        It::Logs => does("Tells what containers wrote, also those that are gone, merged over instances and nodes")
+        It::Logs => does("Returns container logs, merged across instances and nodes, including those of removed containers")
             .query(&[
-                texts("app", "Of this app or pod."),
-                text("group", "Of all apps and pods in this group, at any depth."),
-                text("deployment", "Of the apps that this deployment changes, since it began."),
-                texts("instance", "Of this instance only: its id, or a task's."),
-                text("container", "Of a pod: of this container only."),
+                texts("app", "Logs of this app or pod."),
+                text("group", "Logs of all apps and pods in this group and its subgroups."),
+                text("deployment", "Logs of this deployment's apps since it started."),
+                texts("instance", "Only this instance, by instance ID or task ID."),
+                text("container", "Only this container of a pod."),
                 text(
                     "since",
-                    "Written then or later: a moment such as `2026-11-28T12:00:00Z`, or a time ago such as `10m`.",
+                    "Only lines at or after this time: a timestamp such as `2026-11-28T12:00:00Z` or a duration such \
+                     as `10m`.",
                 ),
-                text("until", "Written before that; as `since`."),
-                text("tail", "Only the last so many, 10 000 at most, and what comes; `all` is the default."),
-                flag("follow", "Whether what comes is told as well, until either side ends."),
-                text("stream", "`stdout` or `stderr` only."),
-                text("grep", "Only lines in which this regular expression is found."),
-                flag("invert", "Only lines in which it is not."),
+                text("until", "Only lines before this time, in the same format as `since`."),
+                text("tail", "Number of past lines to return, up to 10,000. Default: `all`."),
+                flag("follow", "Keep streaming new lines until either side disconnects."),
+                text("stream", "Only this stream: `stdout` or `stderr`."),
+                text("grep", "Only lines that match this regular expression."),
+                flag("invert", "Only lines that do not match `grep`."),
                 flag("exact", "Return a job's exact output as Base64 chunks, where its node has captured it."),
-                flag("times", "Whether each line of text begins with its time."),
-                flag("names", "Whether each line of text names its instance."),
-                text("download", "`plain` or `gz`: as a file with a name."),
-                text("after", "Behind this place, the id of an event; as the header `Last-Event-ID`."),
+                flag("times", "Prefix each text line with its timestamp."),
+                flag("names", "Prefix each text line with its instance."),
+                text("download", "Return a file attachment: `plain` or `gz`."),
+                text("after", "Resume after this event ID, like the `Last-Event-ID` header."),
             ])
             .answers_in(
                 200,
-                "Lines: as text, as an object each, or some at once as an event with a place to come back to.",
+                "Log lines as text, NDJSON, or resumable server-sent events.",
                 &[
                     ("text/plain", Schema::Text),
                     ("application/x-ndjson", Schema::of::<v3::LoggedLine>()),
@@ -506,93 +510,93 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
                 ],
             )
             .fails(&[404, 406, 422]),
-        It::LoggingGet => does("Shows the log levels of this member")
+        It::LoggingGet => does("Shows this server's log levels")
             .local()
-            .answers(200, "Levels, by logger.", Schema::of::<std::collections::BTreeMap<String, String>>())
+            .answers(200, "The level of each logger.", Schema::of::<std::collections::BTreeMap<String, String>>())
             .fails(&[404]),
-        It::LoggingSet => does("Changes a log level of this member")
+        It::LoggingSet => does("Sets a log level on this server")
             .local()
             .reads(Schema::of::<v2::LoggerChange>())
-            .answers(200, "What was changed.", Schema::of::<v2::LoggerChange>())
+            .answers(200, "The applied change.", Schema::of::<v2::LoggerChange>())
             .fails(&[404]),
-        It::MemberRemove => does("Removes a member of the control plane for good")
-            .answers_empty(204, "The others go on without it.")
+        It::MemberRemove => does("Removes a server from the cluster permanently")
+            .answers_empty(204, "The server is removed.")
             .fails(&[404, 409]),
-        It::MemberList => does("Lists the members of the control plane, each as it says itself; any of them answers")
-            .query(&[flag("own", "Whether the one that is asked speaks of itself alone.")])
+        It::MemberList => does("Lists the servers with their self-reported status; works without a leader")
+            .query(&[flag("own", "Return only the server that receives this request.")])
             .local()
-            .answers(200, "The members, by address.", Schema::of::<v3::MemberList>())
+            .answers(200, "The servers, sorted by address.", Schema::of::<v3::MemberList>())
             .fails(&[422]),
-        It::Metrics => does("Prints this member's metrics in JSON as Marathon does, or in Prometheus' text form")
+        It::Metrics => does("Returns this server's metrics in Marathon's JSON format or the Prometheus text format")
             .local()
             .answers_in(200, "The metrics.", &[(JSON, Schema::of::<v2::Metrics>()), ("text/plain", Schema::Text)]),
-        It::MetricsText => does("Prints this member's metrics in Prometheus' text form").local().answers_in(
+        It::MetricsText => does("Returns this server's metrics in the Prometheus text format").local().answers_in(
             200,
             "The metrics.",
             &[("text/plain", Schema::Text)],
         ),
-        It::BreakerForce => does("Gives up silent nodes that are not given up by themselves, because they are so many")
-            .query(&[text("node", "One of them, as often as wanted; all where none is named.")])
-            .answers(200, "Their instances are replaced.", Schema::of::<v3::GivenUp>())
+        It::BreakerForce => does("Overrides the node-loss circuit breaker and marks unresponsive nodes as lost")
+            .query(&[text("node", "A node to mark as lost; repeatable. Default: all unresponsive nodes.")])
+            .answers(200, "The nodes are marked as lost and their instances will be replaced.", Schema::of::<v3::GivenUp>())
             .fails(&[409]),
-        It::NodeClose => does("Closes a node for new instances, and has the others move away if that is wanted")
+        It::NodeClose => does("Cordons a node and optionally drains it")
             .reads(Schema::of::<v3::CordonRequest>())
             .answers(200, "The node.", Schema::of::<v3::Node>())
             .fails(&[404]),
-        It::NodeDrain => does("Says where a node's instances would go if it was drained, and which could not, and why")
-            .answers(200, "What would be done, or is left to be done.", Schema::of::<v3::Drain>())
+        It::NodeDrain => does("Shows where a drain would move a node's instances, and why any cannot move")
+            .answers(200, "The planned or remaining moves.", Schema::of::<v3::Drain>())
             .fails(&[404]),
-        It::NodeOpen => does("Opens a node for new instances")
-            .answers_empty(204, "It takes instances, as far as it can.")
+        It::NodeOpen => does("Uncordons a node")
+            .answers_empty(204, "The node is uncordoned.")
             .fails(&[404]),
-        It::NodeDelete => does("Forgets a lost node and all that was on it")
-            .answers_empty(204, "It is forgotten.")
+        It::NodeDelete => does("Removes a lost node and the records of everything on it")
+            .answers_empty(204, "The node is removed.")
             .fails(&[404, 409]),
-        It::NodeExplain => does("Says why a node takes nothing new, and what to do")
-            .answers(200, "Why.", Schema::of::<v3::Account>())
+        It::NodeExplain => does("Explains why a node accepts no new instances and how to fix it")
+            .answers(200, "The explanation.", Schema::of::<v3::Account>())
             .fails(&[404]),
         It::NodeGet => {
             does("Shows a node with its instances").answers(200, "The node.", Schema::of::<v3::Node>()).fails(&[404])
         }
-        It::NodeList => does("Lists nodes with status, capacity and use").answers(
+        It::NodeList => does("Lists nodes with their status, capacity and usage").answers(
             200,
-            "The nodes, by name.",
+            "The nodes, sorted by name.",
             Schema::of::<v3::NodeList>(),
         ),
-        It::OpenApi => does("Describes this API for machines").local().answers(200, "OpenAPI 3.", Schema::Object),
-        It::OrphanAdopt => does("Makes containers that no assignment covers instances of their apps again, as they run")
-            .query(&[text("id", "An orphan, as often as wanted; all where none is named.")])
-            .answers(200, "What becomes of each, or why it cannot.", Schema::of::<v3::Adoption>())
+        It::OpenApi => does("Returns the OpenAPI document").local().answers(200, "OpenAPI 3.", Schema::Object),
+        It::OrphanAdopt => does("Adopts orphaned containers as instances of their apps, without restarting them")
+            .query(&[text("id", "An orphan's ID; repeatable. Default: all orphans.")])
+            .answers(200, "The result for each orphan.", Schema::of::<v3::Adoption>())
             .fails(&[404, 409]),
-        It::OrphanAdoptPlan => does("Says what adopting orphans would do")
-            .query(&[text("id", "An orphan, as often as wanted; all where none is named.")])
-            .answers(200, "What would become of each, or why it cannot.", Schema::of::<v3::Adoption>())
+        It::OrphanAdoptPlan => does("Performs a dry run of adopting orphans")
+            .query(&[text("id", "An orphan's ID; repeatable. Default: all orphans.")])
+            .answers(200, "The predicted result for each orphan.", Schema::of::<v3::Adoption>())
             .fails(&[404]),
-        It::OrphanDelete => does("Has a container that no assignment covers ended and removed")
-            .answers_empty(204, "Its node's agent ends it, and removes it.")
+        It::OrphanDelete => does("Stops and removes an orphaned container")
+            .answers_empty(204, "The node's agent will stop and remove the container.")
             .fails(&[404]),
-        It::OrphanList => does("Lists containers that no assignment covers any more, and why").answers(
+        It::OrphanList => does("Lists orphaned containers and why they have no assignment").answers(
             200,
-            "The orphans, by node.",
+            "The orphans, sorted by node.",
             Schema::of::<v3::OrphanList>(),
         ),
-        It::RebalanceBegin => does("Has instances move to nodes that are better for them, where their successors serve first")
+        It::RebalanceBegin => does("Moves instances to better nodes, stopping each once its replacement is healthy")
             .reads(Schema::of::<v3::RebalanceRequest>())
-            .answers(200, "How many move.", Schema::of::<v3::Rebalance>())
+            .answers(200, "The number of instances being moved.", Schema::of::<v3::Rebalance>())
             .fails(&[404]),
-        It::RebalanceEnd => does("Has instances stay that were told to move, and have no successor yet")
-            .answers_empty(204, "Nothing more moves."),
-        It::RebalancePlan => does("Says which instances would be better off on other nodes, and which cannot go there, and why")
-            .answers(200, "What had best move.", Schema::of::<v3::Rebalance>()),
-        It::Ready => does("Says whether this member can answer what it is asked: it has a leader, or leads")
+        It::RebalanceEnd => does("Cancels the moves of instances that have no replacement yet")
+            .answers_empty(204, "The remaining moves are cancelled."),
+        It::RebalancePlan => does("Shows which instances should move to other nodes, and why any cannot")
+            .answers(200, "The suggested moves.", Schema::of::<v3::Rebalance>()),
+        It::Ready => does("Checks whether this server is ready: it is the leader or knows one")
             .local()
-            .answers(200, "It can.", Schema::of::<v2::LeaderInfo>())
+            .answers(200, "The server is ready.", Schema::of::<v2::LeaderInfo>())
             .fails(&[503]),
-        It::Ping => does("Answers pong")
+        It::Ping => does("Responds with pong")
             .local()
             .answers_in(200, "pong", &[("text/plain", Schema::Text), ("text/html", Schema::Text), (JSON, Schema::Text)])
-            .answers_empty(204, "The same, to clients that take none of these types."),
-        It::PluginList => does("Lists plugins, of which there are none").answers(
+            .answers_empty(204, "The client accepts none of these media types."),
+        It::PluginList => does("Lists plugins; the list is always empty").answers(
             200,
             "An empty list.",
             Schema::of::<v2::PluginList>(),
@@ -604,30 +608,30 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
             .fails(&[403, 409]),
         It::PodDelete => does("Deletes a pod and its instances")
             .query(&[FORCE])
-            .answers_empty(202, "It is accepted; the deployment is in the header `Marathon-Deployment-Id`.")
+            .answers_empty(202, "Accepted. The `Marathon-Deployment-Id` header identifies the deployment.")
             .fails(&[404, 409, 422]),
         It::PodGet => does("Shows a pod's definition").answers(200, "The pod.", Schema::of::<v2::Pod>()).fails(&[404]),
         It::PodInstanceDelete => does("Kills one instance of a pod")
             .query(&[WIPE])
-            .answers(200, "What was killed.", Schema::of::<v2::PodInstance>())
+            .answers(200, "The killed instance.", Schema::of::<v2::PodInstance>())
             .fails(&[404, 422]),
         It::PodInstancesDelete => does("Kills instances of a pod")
             .query(&[WIPE])
             .reads(Schema::of::<Vec<String>>())
-            .answers(200, "What was killed.", Schema::of::<Vec<v2::PodInstance>>())
+            .answers(200, "The killed instances.", Schema::of::<Vec<v2::PodInstance>>())
             .fails(&[404]),
-        It::PodList => does("Lists pods' definitions").answers(200, "The pods, by id.", Schema::of::<Vec<v2::Pod>>()),
-        It::PodPut => does("Changes a pod, or creates it")
+        It::PodList => does("Lists pod definitions").answers(200, "The pods, sorted by ID.", Schema::of::<Vec<v2::Pod>>()),
+        It::PodPut => does("Updates or creates a pod")
             .query(&[FORCE, STRICT])
             .reads(Schema::Pod)
-            .answers(200, "It is accepted.", Schema::of::<v2::Pod>())
+            .answers(200, "The change is accepted.", Schema::of::<v2::Pod>())
             .creates(Schema::of::<v2::Pod>())
             .fails(&[403, 404, 409]),
         It::PodStatus => {
             does("Shows a pod with its instances").answers(200, "The pod.", Schema::of::<v2::PodStatus>()).fails(&[404])
         }
         It::PodStatusList => {
-            does("Lists pods with their instances").answers(200, "The pods, by id.", Schema::of::<Vec<v2::PodStatus>>())
+            does("Lists pods with their instances").answers(200, "The pods, sorted by ID.", Schema::of::<Vec<v2::PodStatus>>())
         }
         It::PodVersionGet => {
             does("Shows a stored version of a pod").answers(200, "The version.", Schema::of::<v2::Pod>()).fails(&[404])
@@ -635,66 +639,67 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
         It::PodVersionList => does("Lists a pod's stored versions, newest first")
             .answers(200, "The versions.", Schema::of::<Vec<String>>())
             .fails(&[404]),
-        It::QueueDelayDelete => does("Ends the launch delay of an app that failed")
-            .answers_empty(204, "Its next launch is not delayed.")
+        It::QueueDelayDelete => does("Resets the launch backoff of a failing app")
+            .answers_empty(204, "The next launch is not delayed.")
             .fails(&[404]),
-        It::QueueList => does("Lists apps that miss instances, and why")
-            .query(&[words("embed", "Marathon's last offers, of which there are none.", &["lastUnusedOffers"])])
+        It::QueueList => does("Lists apps that are missing instances, and why")
+            .query(&[words("embed", "Accepted for compatibility with Marathon; Ekiden has no offers.", &["lastUnusedOffers"])])
             .answers(200, "The queue.", Schema::of::<v2::Queue>()),
-        It::Root => does("Shows the web UI to browsers, and leads others to it")
+        It::Root => does("Serves the web UI to browsers and redirects other clients to it")
             .local()
             .answers_in(200, "The page.", &[("text/html", Schema::Text)])
-            .answers_empty(304, "The client has it.")
-            .redirects("To `/ui/`."),
-        It::SchemaApp => does("Shows the JSON Schema of an app's definition, draft 4").local().answers(
+            .answers_empty(304, "Not modified.")
+            .redirects("Redirect to `/ui/`."),
+        It::SchemaApp => does("Returns the JSON Schema (draft 4) of an app definition").local().answers(
             200,
             "The schema.",
             Schema::Object,
         ),
         It::SchemaGroup => {
-            does("Shows the JSON Schema of a group, draft 4").local().answers(200, "The schema.", Schema::Object)
+            does("Returns the JSON Schema (draft 4) of a group").local().answers(200, "The schema.", Schema::Object)
         }
-        It::SnapshotGet => does("Returns all that the cluster knows, as a file from which it can be restored")
+        It::SnapshotGet => does("Returns a snapshot of the cluster state for backup and restore")
             .answers_in(200, "The snapshot.", &[("application/octet-stream", Schema::Text)])
             .fails(&[503]),
-        It::Stats => does("Tells what instances use: processor time, memory, network, disks; of the last hour at most")
+        It::Stats => does("Returns the CPU, memory, network and disk usage of instances for up to the last hour")
             .query(&[
-                texts("app", "Of this app or pod."),
-                texts("instance", "Of this instance: its id, or a task's."),
-                texts("node", "Of the instances on this node."),
+                texts("app", "Only this app or pod."),
+                texts("instance", "Only this instance, by instance ID or task ID."),
+                texts("node", "Only instances on this node."),
                 text(
                     "since",
-                    "From then on: a moment such as `2026-11-28T12:00:00Z`, or a time ago such as `1h`; `15m` is the \
-                     default. Where nothing is named only what is used now is told.",
+                    "Start of the range: a timestamp such as `2026-11-28T12:00:00Z` or a duration such as `1h`. \
+                     Default: `15m`. Without a filter, only current usage is returned.",
                 ),
                 text(
                     "step",
-                    "From one value to the next: a multiple of `5s`, such as `1m`; at most 240 values otherwise.",
+                    "Interval between data points: a multiple of `5s`, such as `1m`. The default gives at most 240 \
+                     points.",
                 ),
             ])
-            .answers(200, "What they use.", Schema::of::<v3::Usage>())
+            .answers(200, "The resource usage.", Schema::of::<v3::Usage>())
             .fails(&[404, 422]),
-        It::Stream => does("Tells how apps, deployments, nodes and locks are, and then what of that changes")
+        It::Stream => does("Streams the state of apps, deployments, nodes and locks, followed by changes")
             .local()
             .answers_in(
                 200,
-                "Server-sent events: `snapshot` at first, or where too much was missed, then `changes`.",
+                "Server-sent events: a `snapshot` at the start or after a gap, then `changes`.",
                 &[("text/event-stream", Schema::of::<v3::StreamPart>())],
             )
             .fails(&[406]),
-        It::SubscriptionAdd => does("Has events posted to a URL, until the leader changes")
+        It::SubscriptionAdd => does("Subscribes a callback URL to events until the leader changes")
             .query(&[CALLBACK])
-            .answers(200, "The event that others are told.", Schema::of::<v2::Event>())
+            .answers(200, "The event published for this change.", Schema::of::<v2::Event>())
             .fails(&[403, 422]),
         It::SubscriptionList => {
-            does("Lists the URLs that events are posted to").answers(200, "The URLs.", Schema::of::<v2::CallbackUrls>())
+            does("Lists the event callback URLs").answers(200, "The URLs.", Schema::of::<v2::CallbackUrls>())
         }
-        It::SubscriptionRemove => does("Has events posted to a URL no more")
+        It::SubscriptionRemove => does("Unsubscribes a callback URL")
             .query(&[CALLBACK])
-            .answers(200, "The event that others are told.", Schema::of::<v2::Event>())
+            .answers(200, "The event published for this change.", Schema::of::<v2::Event>())
             .fails(&[422]),
         It::TaskList => does("Lists the instances of all apps")
-            .query(&[words("status", "Only those in this state.", &["running", "staging"])])
+            .query(&[words("status", "Only instances in this state.", &["running", "staging"])])
             .answers_in(200, "The instances.", &tasks)
             .fails(&[406, 422]),
         It::TasksDelete => does("Kills instances of any apps")
@@ -709,11 +714,11 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
                 "The file.",
                 &[("text/javascript", Schema::Text), ("text/css", Schema::Text), ("image/svg+xml", Schema::Text)],
             )
-            .answers_empty(304, "The client has it.")
+            .answers_empty(304, "Not modified.")
             .fails(&[404]),
-        It::UiPage => does("Shows the web UI, whose pages find their own way")
+        It::UiPage => does("Serves the web UI's single-page application")
             .local()
             .answers_in(200, "The page.", &[("text/html", Schema::Text)])
-            .answers_empty(304, "The client has it."),
+            .answers_empty(304, "Not modified."),
     }
 }

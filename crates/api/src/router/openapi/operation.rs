@@ -1,12 +1,12 @@
-//! An endpoint in words, and how it is put together.
+//! A builder for endpoint descriptions.
 
 use serde_json::{Value, json};
 use wire::schemas::Schema;
 use wire::{v2, v3};
 
-/// What an endpoint does, takes and answers.
+/// An endpoint's summary, parameters and responses.
 pub(super) struct Operation {
-    /// One sentence, without its full stop.
+    /// One sentence without a final period.
     pub(super) summary: &'static str,
     pub(super) query: Vec<Parameter>,
     pub(super) body: Option<Body>,
@@ -15,7 +15,7 @@ pub(super) struct Operation {
     is_local: bool,
 }
 
-/// A parameter of the query.
+/// A query parameter.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Parameter {
     name: &'static str,
@@ -28,19 +28,19 @@ enum Form {
     Flag,
     Text,
     Required,
-    /// It may stand more than once.
+    /// A repeatable string.
     Texts,
-    /// One of these, more than once.
+    /// A repeatable enum value.
     Words(&'static [&'static str]),
 }
 
-/// A request's body.
+/// A request body.
 pub(super) struct Body {
     pub(super) kinds: &'static [&'static str],
     pub(super) schema: Schema,
 }
 
-/// An answer that is no failure.
+/// A successful response.
 pub(super) struct Answer {
     pub(super) status: u16,
     pub(super) what: &'static str,
@@ -50,13 +50,13 @@ pub(super) struct Answer {
 }
 
 pub(super) const JSON: &str = "application/json";
-pub(super) const DEPLOYMENT: (&str, &str) = ("Marathon-Deployment-Id", "The deployment that carries the change out.");
-pub(super) const LOCATION: (&str, &str) = ("Location", "Where the new one is found.");
+pub(super) const DEPLOYMENT: (&str, &str) = ("Marathon-Deployment-Id", "The deployment that applies the change.");
+pub(super) const LOCATION: (&str, &str) = ("Location", "The URL of the new resource.");
 
 const WAIT: [Parameter; 3] = [
-    text("waitForLock", "For how long, such as `15m`, it is waited for deployments that hold the app, instead of 409."),
-    flag("waitForManual", "Whether it is waited for somebody's lock as well."),
-    text("place", "The place in the line, as the header `Ekiden-Place` of the last 409 told it."),
+    text("waitForLock", "How long to wait for deployments that lock the app, such as `15m`, instead of failing with 409."),
+    flag("waitForManual", "Also wait for user locks."),
+    text("place", "The queue ticket from the `Ekiden-Place` header of the last 409 response."),
 ];
 
 pub(super) const fn does(summary: &'static str) -> Operation {
@@ -75,12 +75,12 @@ pub(super) const fn required(name: &'static str, what: &'static str) -> Paramete
     Parameter { name, what, form: Form::Required }
 }
 
-/// One that may stand more than once.
+/// A repeatable string parameter.
 pub(super) const fn texts(name: &'static str, what: &'static str) -> Parameter {
     Parameter { name, what, form: Form::Texts }
 }
 
-/// Some of these words.
+/// A repeatable enum parameter.
 pub(super) const fn words(name: &'static str, what: &'static str, of: &'static [&'static str]) -> Parameter {
     Parameter { name, what, form: Form::Words(of) }
 }
@@ -104,20 +104,20 @@ impl Parameter {
 }
 
 impl Operation {
-    /// Statuses with the body of an error: those of the endpoint, and those that every request may meet.
+    /// Returns the endpoint's error statuses, including those common to all requests.
     pub(super) fn failures(&self, path: &str) -> Vec<u16> {
-        // The path or the query is malformed; the body is too slow or too long.
+        // Malformed path or query; body too slow or too large.
         let mut failures = vec![400, 408, 413];
         failures.extend(self.fails);
         if !self.is_local {
-            // The leader is not known or not reached, or cannot answer now.
+            // The leader is unknown, unreachable or temporarily unavailable.
             failures.extend([502, 503]);
         }
         if self.body.is_some() {
             failures.extend([415, 422]);
         }
         if path.contains("{id}") {
-            // The path is no id; or it is the root's, written `%2F`, which leaves the path of something else, with other
+            // The path is not a valid ID, or it is the root (`%2F`), which resolves to another route with other
             // methods.
             failures.extend([405, 422]);
         }
@@ -132,7 +132,7 @@ impl Operation {
 
     pub(super) fn query(mut self, parameters: &[Parameter]) -> Self {
         self.query.extend(parameters);
-        // What takes over from others can wait for them instead.
+        // Any request that can supersede a deployment can also wait for it.
         if parameters.iter().any(|it| it.name == "force") {
             self.query.extend(WAIT);
         }
@@ -144,7 +144,7 @@ impl Operation {
         self
     }
 
-    /// Reads JSON, and JSON merge patches.
+    /// Accepts JSON and JSON merge patches.
     pub(super) fn patches(mut self, schema: Schema) -> Self {
         self.body = Some(Body { kinds: &[JSON, "application/merge-patch+json"], schema });
         self
@@ -155,7 +155,7 @@ impl Operation {
         self
     }
 
-    /// Answers with these headers.
+    /// Adds a response with headers.
     pub(super) fn answers_with(
         mut self,
         status: u16,
@@ -167,26 +167,26 @@ impl Operation {
         self
     }
 
-    /// Answers in one of several forms.
+    /// Adds a response with several media types.
     pub(super) fn answers_in(mut self, status: u16, what: &'static str, content: &[(&'static str, Schema)]) -> Self {
         self.answers.push(Answer { status, what, content: content.to_vec(), headers: &[] });
         self
     }
 
-    /// Answers without a body.
+    /// Adds a response without a body.
     pub(super) fn answers_empty(mut self, status: u16, what: &'static str) -> Self {
         self.answers.push(Answer { status, what, content: Vec::new(), headers: &[] });
         self
     }
 
-    /// Sends the client elsewhere.
+    /// Adds a redirect.
     pub(super) fn redirects(mut self, what: &'static str) -> Self {
-        let headers = &[("Location", "Where to go.")];
+        let headers = &[("Location", "The redirect target.")];
         self.answers.push(Answer { status: 302, what, content: Vec::new(), headers });
         self
     }
 
-    /// Answers with the deployment that carries a change out.
+    /// Adds a response with the deployment that applies the change.
     pub(super) fn deploys(mut self) -> Self {
         let content = vec![(JSON, Schema::of::<v2::DeploymentResult>())];
         let what = "The change is accepted.";
@@ -194,16 +194,16 @@ impl Operation {
         self
     }
 
-    /// Answers with the deployment that carries a change out, or with something else where that was asked for.
+    /// Adds a response with the deployment or, on request, a `T`.
     pub(super) fn deploys_or<T: schemars::JsonSchema>(mut self) -> Self {
         let content = vec![(JSON, Schema::either::<v2::DeploymentResult, T>())];
         self.answers.push(Answer { status: 200, what: "The change is accepted.", content, headers: &[] });
         self
     }
 
-    /// Answers that something new is accepted.
+    /// Adds a 201 response.
     pub(super) fn creates(mut self, schema: Schema) -> Self {
-        let what = "It is accepted, and new.";
+        let what = "The resource is created.";
         self.answers.push(Answer {
             status: 201,
             what,
@@ -213,11 +213,11 @@ impl Operation {
         self
     }
 
-    /// Answers with the deployment that carries an order out.
+    /// Adds the 202 response to a deploy request.
     pub(super) fn accepts_order(mut self) -> Self {
         const REPEATED: (&str, &str) =
-            ("Idempotency-Replayed", "`true` where a request of this `Idempotency-Key` had been carried out before.");
-        let what = "It is accepted, or was before.";
+            ("Idempotency-Replayed", "`true` if a request with this `Idempotency-Key` was already executed.");
+        let what = "The request is accepted, or was accepted earlier.";
         let content = vec![(JSON, Schema::of::<v3::Deployed>())];
         self.answers.push(Answer { status: 202, what, content, headers: &[DEPLOYMENT, LOCATION, REPEATED] });
         self
@@ -228,7 +228,7 @@ impl Operation {
         self
     }
 
-    /// Every member answers for itself.
+    /// Marks the endpoint as served by any server, without forwarding to the leader.
     pub(super) fn local(mut self) -> Self {
         self.is_local = true;
         self

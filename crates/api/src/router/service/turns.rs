@@ -1,4 +1,4 @@
-//! Changes whose clients wait for others: each is made when its turn has come.
+//! Dispatches requests that wait for locks or deployments, in arrival order.
 
 use crate::context::Api;
 use crate::router::routes::Endpoint;
@@ -13,11 +13,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
-/// Whoever comes is let in only behind those who may go already; they take no longer, or have trouble of their own.
+/// Minimum time that a new request waits for earlier requests that may already proceed.
 const GRACE: Duration = Duration::from_secs(2);
 
 impl Api {
-    /// Does what is asked for as soon as nobody holds it, if its client waits for that; in the order in which they came.
+    /// Dispatches a request. If it is blocked and the client wants to wait, retries when its turn comes.
     pub(super) async fn dispatch_in_turn<D: Send + Sync + 'static>(
         &self,
         endpoint: Endpoint,
@@ -29,7 +29,7 @@ impl Api {
         let seat = patience.and_then(|it| Some((self.waiting.sit(it, now, request.body.len())?, it)));
         let Some((seat, patience)) = seat else { return self.dispatch(endpoint, request, drawn).await };
         let mut refused = None;
-        // Who was not refused yet tries in any case: the answer says what is in the way.
+        // Always make a first attempt, because its rejection identifies the holders.
         let mut until = patience.until.max(Instant::now() + GRACE);
         loop {
             if !self.turn_comes(&seat, until).await?
@@ -47,25 +47,25 @@ impl Api {
         }
     }
 
-    /// Waits until it is this one's turn; whether that came in time.
+    /// Waits for this request's turn. Returns `false` on timeout.
     async fn turn_comes(&self, seat: &Seat, until: Instant) -> Result<bool, Error> {
         let mut moved = seat.moved();
         let mut events = self.control.events(None);
         loop {
             moved.mark_unchanged();
-            // Events are told before this member shows the state that has them: only what is certainly true has them all.
+            // Events are published before the local state contains them, so use a linearizable read.
             if seat.is_turn(&*self.state().await?) {
                 return Ok(true);
             }
             loop {
                 tokio::select! {
                     biased;
-                    () = self.shutdown.cancelled() => return Err(Error::Busy { what: "requests at the end of this member" }),
+                    () = self.shutdown.cancelled() => return Err(Error::Busy { what: "requests during server shutdown" }),
                     () = sleep_until(until) => return Ok(false),
                     event = events.next() => match event {
                         Some(EventItem::Happened(it)) if !it.events.iter().any(ends_hold) => {}
                         Some(EventItem::Happened(_) | EventItem::Gap { .. }) => break,
-                        // This member leads no more, which the next attempt will tell; or there was too much to hear.
+                        // Leadership was lost, which the next attempt reports, or the subscription lagged.
                         None | Some(EventItem::Lagged) => return Ok(true),
                     },
                     _ = moved.changed() => break,
@@ -75,7 +75,7 @@ impl Api {
     }
 }
 
-/// Whether something may change now that could not before.
+/// Returns whether the event may unblock a request.
 const fn ends_hold(event: &Event) -> bool {
     matches!(event, Event::DeploymentEnded { .. } | Event::LockEnded { .. })
 }
