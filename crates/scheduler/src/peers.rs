@@ -1,14 +1,14 @@
-//! Raft messages between members: one TCP connection in each direction between any two.
+//! The Raft transport: one TCP connection in each direction between any two servers.
 //!
-//! The one who dials sends, the other only listens; order is kept. What cannot be sent is dropped: raft sends again.
-//! Threads with blocking sockets, not tasks: a message wakes one thread, on the receiving side, whatever the HTTP side
-//! of the process is busy with, and that is most of what a commit costs.
+//! Only the connecting side sends, and order is preserved. Messages that cannot be sent are dropped, since Raft
+//! retries. The transport uses threads with blocking sockets instead of tasks: wake-ups dominate commit latency, and
+//! this way a message wakes a single receiving thread regardless of HTTP load.
 //!
-//! - `wire`: the bytes.
+//! - `wire`: the wire format.
 //! - `dial`: the sending side, one thread per peer.
-//! - `listen`: the receiving side, one thread per connection; the port is shared with agents.
-//! - `door`: where connections wait until they have said who they are.
-//! - `rights`: who may say what.
+//! - `listen`: the receiving side, one thread per connection. Agents use the same port.
+//! - `door`: connections that have not finished their handshake.
+//! - `rights`: authorization.
 
 mod dial;
 mod door;
@@ -39,95 +39,95 @@ pub use wire::frame_bytes;
 use crate::member::Reading;
 use dial::Queue;
 
-/// The version of what follows the greeting. Members of different versions do not talk.
+/// The protocol version after the greeting. Servers with different versions reject each other.
 pub const PROTOCOL: u32 = 3;
 
-/// What a member says of itself when it dials another.
+/// The first message that a server sends to a peer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hello {
     /// [`PROTOCOL`].
     pub protocol: u32,
-    /// The name of the cluster, from the configuration.
+    /// The configured cluster name.
     pub cluster: String,
-    /// Who dials.
+    /// The sender's ID.
     pub from: u64,
-    /// Whom it means to reach.
+    /// The intended recipient's ID.
     pub to: u64,
-    /// Where it is reached itself, and on which disk its log is.
+    /// The sender's addresses and disk ID.
     pub member: Member,
-    /// With whom it founded the cluster; nobody where it came later.
+    /// The cluster's initial servers. Empty if the sender joined later.
     pub founders: Vec<u64>,
 }
 
-/// What is said to a member that dialled: that it is taken in, or why not.
+/// The response to a [`Hello`].
 type Welcome = Result<(), Dismissal>;
 
-/// Why a member is not taken in.
+/// Why a peer was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Dismissal {
-    /// For people.
+    /// A human-readable reason.
     reason: String,
-    /// It never will be: it does not belong to the cluster any more.
+    /// The rejection is permanent: the peer is no longer part of the cluster.
     for_good: bool,
 }
 
-/// Who this member is and where the others are.
+/// This server's identity and its peers' addresses.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// The name of the cluster. Another cluster's members are refused.
+    /// The cluster name. Servers of other clusters are rejected.
     pub cluster: String,
-    /// This member.
+    /// This server's ID.
     pub id: u64,
-    /// What it says of itself.
+    /// This server's addresses and disk ID.
     pub member: Member,
-    /// With whom it founded the cluster; nobody where it came later.
+    /// The cluster's initial servers. Empty if this server joined later.
     pub founders: Vec<u64>,
-    /// The other members that it knows when it starts: `host:port`.
+    /// The `host:port` of each peer known at startup.
     pub addresses: BTreeMap<u64, String>,
-    /// By which the others know it.
+    /// This server's TLS identity.
     pub identity: Identity,
 }
 
-/// What the transport has to tell its member. Called from the transport's threads; may block to slow them down.
+/// Receives transport events. Called on the transport's threads, and may block to apply backpressure.
 pub type Inbox = Arc<dyn Fn(News) + Send + Sync>;
 
-/// What happened on the way.
+/// An event from the transport.
 #[derive(Debug)]
 pub enum News {
-    /// Messages of another member, in order.
+    /// Messages from a peer, in order.
     Messages(Vec<Message>),
-    /// What the clocks of this member showed, and when that came.
+    /// A peer's clock reading and its arrival time.
     Clock(u64, Reading, Instant),
-    /// Nothing can be sent to this member at the moment.
+    /// The peer is currently unreachable.
     Unreachable(u64),
-    /// This member's connection ended, and it has not made another one.
+    /// The peer's connection closed and it has not opened another.
     Closed(u64),
-    /// The snapshot for this member was sent, or could not be.
+    /// Whether the snapshot for the peer was sent.
     SnapshotSent(u64, bool),
-    /// This member has dialled, and says that it is reached there.
+    /// The peer connected and advertised this address.
     Met(u64, String),
-    /// This member does not belong to the cluster any more, for this reason.
+    /// The local server is no longer part of the cluster, for this reason.
     Dismissed(String),
 }
 
-/// The ways to all other members. Dropping it closes them.
+/// The outgoing connections to all peers. Dropping it closes them.
 pub struct Peers {
     config: Config,
     inbox: Inbox,
-    /// Each with where it is looked for.
+    /// Each peer's candidate addresses and send queue.
     queues: BTreeMap<u64, (Vec<String>, Queue)>,
 }
 
 impl Peers {
-    /// Begins to dial every other member, again and again until it answers.
+    /// Starts connecting to every peer, retrying until it responds.
     pub fn dial(config: &Config, inbox: &Inbox) -> Self {
         let mut peers = Self { config: config.clone(), inbox: Arc::clone(inbox), queues: BTreeMap::new() };
         peers.follow(&config.addresses, |_| false);
         peers
     }
 
-    /// Dials these members from now on, and no others but who is still needed. Each is looked for where it says that it
-    /// is, and then where it was known to be at the start: all may have moved at once.
+    /// Connects to `members` and drops other peers unless `is_needed`. Tries each peer's advertised address, then the
+    /// one known at startup, because all servers may have moved at once.
     pub fn follow(&mut self, members: &BTreeMap<u64, String>, is_needed: impl Fn(u64) -> bool) {
         let Config { cluster, id, member, founders, addresses: known, identity } = &self.config;
         self.queues.retain(|peer, _| members.contains_key(peer) || is_needed(*peer));
@@ -150,20 +150,20 @@ impl Peers {
         }
     }
 
-    /// Takes note of where a member says that it is, and dials it as well: who joins must answer others than those of whom
-    /// it was told.
+    /// Records a peer's advertised address and connects to it. A joining server must respond to peers that it was not
+    /// told about.
     pub fn meet(&mut self, peer: u64, address: String) {
         self.config.addresses.insert(peer, address);
         let known = self.config.addresses.clone();
         self.follow(&known, |_| true);
     }
 
-    /// Tells all others what time it is in the cluster, and what the wall clock shows.
+    /// Sends cluster time and the wall clock to all peers.
     pub fn tell(&self, moment: Moment) {
         self.queues.values().for_each(|it| it.1.tell(moment));
     }
 
-    /// Sends messages, each to the member in its `to`. Never blocks; what finds no room is dropped.
+    /// Sends each message to its `to` peer. Never blocks, and drops messages if a queue is full.
     pub fn send(&mut self, messages: Vec<Message>) {
         if messages.is_empty() {
             return;

@@ -1,8 +1,8 @@
-//! A member that goes on alone, because most of the others are gone for good.
+//! Recovery from quorum loss: makes one server the only voter.
 //!
-//! Nobody else can say what was acknowledged, so what this one has counts from now on: also what it never learned to be
-//! committed, and nothing of what it never had. Its log is told what a majority would have told it, that the others are
-//! removed. So the history stays whole, and whoever of them comes back is refused.
+//! This server's log becomes authoritative, including entries not known to be committed. Entries that it never received
+//! are lost. Recovery appends committed entries that remove the other servers, so history stays intact and those
+//! servers are rejected if they return.
 
 use crate::log::{Claim, Dir, Error as LogError, Frame, Log, Mark, Options, Recovered};
 use crate::machine::{Machine, Payload, Stamp};
@@ -17,7 +17,7 @@ use std::os::unix::fs::{MetadataExt as _, chown};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// What a stopped member has.
+/// The data of a stopped server.
 pub struct Remains {
     path: PathBuf,
     id: u64,
@@ -27,15 +27,15 @@ pub struct Remains {
     last: Mark,
     stamp: Stamp,
     state: State,
-    /// All who may have a vote, as far as the log tells.
+    /// Every other server that may be a voter according to the log.
     others: BTreeSet<u64>,
 }
 
 impl Remains {
-    /// Reads the data directory of a member that does not run.
+    /// Reads the data directory of a stopped server.
     ///
     /// # Errors
-    /// If it runs, has no log, or is damaged. Nothing was changed.
+    /// Fails without changing anything if the server is running, has no log, or is corrupt.
     pub fn read(path: &Path, cluster: &str, id: u64) -> Result<Self, Error> {
         let dir = Dir::open(path)?;
         let Claim { disk, founders } = dir.claim(cluster, id, &[])?;
@@ -56,7 +56,7 @@ impl Remains {
                 EntryType::EntryNormal => {
                     let (stamped, command) = Payload::open(&entry.data)?;
                     stamp = stamped;
-                    // Its answer is nobody's any more.
+                    // No one is waiting for the reply.
                     let _ = Machine::apply(&mut state, entry.index, stamped, command)?;
                 }
                 EntryType::EntryConfChange => {
@@ -75,31 +75,30 @@ impl Remains {
         Ok(Self { path: path.to_owned(), id, disk, log, hard_state, last, stamp, state, others })
     }
 
-    /// Returns the term and the index of the last entry: of several members the one where the term, and then the index, is
-    /// highest has most.
+    /// Returns the last entry's position. The server with the highest term, then the highest index, has the most data.
     pub const fn last(&self) -> Mark {
         self.last
     }
 
-    /// Returns when that was written, by the calendar.
+    /// Returns the wall-clock time of the last command.
     pub const fn time(&self) -> Timestamp {
         self.stamp.time
     }
 
-    /// Returns who does not belong to the cluster any more when this one goes on alone.
+    /// Returns the servers that recovery would remove.
     pub const fn others(&self) -> &BTreeSet<u64> {
         &self.others
     }
 
-    /// Returns the state with all that is there.
+    /// Returns the state with all entries applied.
     pub const fn state(&self) -> &State {
         &self.state
     }
 
-    /// Writes that this member is the only one.
+    /// Makes this server the only member.
     ///
     /// # Errors
-    /// Those of the disk.
+    /// Fails on a disk error.
     pub fn go_on_alone(mut self) -> Result<(), Error> {
         let mut entries = Vec::new();
         let term = self.hard_state.term.max(self.last.term) + 1;
@@ -116,7 +115,7 @@ impl Remains {
         }
         let mut commands: Vec<Command> = Vec::new();
         if self.state.members().is_empty() {
-            // Where it is reached it says when it leads.
+            // The server records its addresses once it is the leader.
             let member = Member { disk: self.disk, ..Member::default() };
             commands.push(Command::AddMembers { members: BTreeMap::from([(self.id, member)]) });
         }
@@ -130,12 +129,12 @@ impl Remains {
         self.log.append(&Frame { hard_state: Some(hard_state), snapshot: None, entries })?;
         give_to_owner(&self.path).map_err(|source| {
             let file = self.path.display().to_string();
-            LogError::Io { operation: "give the files to the owner of", file, source }.into()
+            LogError::Io { operation: "change the owner of the files in", file, source }.into()
         })
     }
 }
 
-/// What root wrote into the directory of a daemon that is not root is that daemon's to read.
+/// Gives the files in `dir` to the directory's owner, so that a non-root daemon can read what root wrote.
 pub(crate) fn give_to_owner(dir: &Path) -> std::io::Result<()> {
     let owner = std::fs::metadata(dir)?;
     for file in std::fs::read_dir(dir)? {

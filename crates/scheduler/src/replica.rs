@@ -1,14 +1,13 @@
-//! The thread that owns a member and its disk, and the handle to it.
+//! The thread that owns a Raft member and its disk.
 //!
-//! One round: take everything that waits in the inbox, then let the member say what to send, write and answer, until
-//! it has nothing more. What comes in during one sync is written by the next, so the number of commands per sync
-//! grows with the load by itself.
+//! Each iteration drains the inbox, then sends, writes and applies until the member is idle. Commands that arrive
+//! during one sync are written by the next, so batches grow with load.
 //!
-//! - `clocks`: what operators are told of clocks that are wrong.
-//! - `handle`: what others see of it.
-//! - `events`: what happened, kept for those who come back for it.
-//! - `metrics`: what is measured.
-//! - `side`: work that would hold the thread up.
+//! - `clocks`: clock warnings for operators.
+//! - `handle`: the interface for other threads.
+//! - `events`: recent events, kept for subscribers that reconnect.
+//! - `metrics`: Prometheus metrics.
+//! - `side`: slow background work.
 
 mod clocks;
 mod events;
@@ -41,77 +40,80 @@ use events::Ring;
 use handle::Compared;
 use side::Side;
 
-/// Inputs that may wait for the thread. Who brings more waits, or is refused.
+/// Inbox capacity. When it is full, senders block or are rejected.
 const INBOX_MAX: usize = 16_384;
-/// Inputs taken in one round; then the member's turn comes, so that a flood cannot starve it.
+/// Limit on inputs per iteration, so that a flood cannot starve the member.
 const ROUND_MAX: usize = 4_096;
 
-/// How long a replica that is asked to stop may take to hand leadership over and to answer.
+/// How long a stopping replica may take to transfer leadership and finish pending requests.
 const STOP_MAX: Duration = Duration::from_secs(1);
-/// A leader without room that was handed the office back stays in it for so long.
+/// A leader with a full disk transfers leadership at most once per this interval.
 const IN_OFFICE_MIN: Duration = Duration::from_mins(1);
-/// Members tell each other their time after so many ticks: every second.
+/// Ticks between clock broadcasts (one second).
 const CLOCK_TICKS: u32 = 10;
-/// After a segment that could not be made, the next attempt comes so many ticks later.
+/// Ticks before a failed segment preallocation is retried.
 const SPARE_PAUSE_TICKS: u32 = 30;
 
-/// How a replica runs.
+/// Replica configuration.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// The member.
+    /// Raft settings.
     pub member: member::Config,
-    /// The log.
+    /// Log settings.
     pub log: log::Options,
     /// The length of a tick.
     pub tick: Duration,
-    /// Events are kept for readers who come back, as many as take so many bytes together.
+    /// Size limit for the event history, in bytes.
     pub events_bytes: usize,
 }
 
-/// Some fifty thousand events of instances, or what happened in minutes of much work: who comes back later reads anew.
+/// About 50,000 instance events, or several minutes under heavy load. A subscriber that is away longer must reload the
+/// state.
 const EVENTS_BYTES: usize = 32 << 20;
 
 impl Config {
-    /// Returns the settings of member `id` among `voters`.
+    /// Returns the defaults for member `id` among `voters`.
     pub fn new(id: u64, voters: Vec<u64>) -> Self {
         let mut member = member::Config::new(id, voters);
-        // The time of the start: no two starts of one member share it.
+        // The start time is unique across a member's restarts.
         member.incarnation = since_epoch().as_nanos() as u64;
         Self { member, log: log::Options::default(), tick: Duration::from_millis(100), events_bytes: EVENTS_BYTES }
     }
 }
 
-/// Why a replica cannot start, or had to stop.
+/// Why a replica failed to start or had to stop.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The disk.
+    /// A log error.
     #[error(transparent)]
     Log(#[from] log::Error),
-    /// An entry or a snapshot of a newer version.
+    /// An entry or snapshot was written by a newer version.
     #[error(transparent)]
     Unreadable(#[from] Unreadable),
-    /// The other members say that this one does not belong to them any more.
+    /// The other servers report that this one was removed.
     #[error("{reason}")]
     Dismissed {
-        /// Why, and what to do.
+        /// The reason and the fix.
         reason: String,
     },
-    /// Most members have another state.
+    /// This server's state differs from the majority's.
     #[error(
-        "the state of this member is not that of the others, as their sums after entry {index} show: its disk or memory has a fault, or it ran another program. Nothing that it has is to be trusted: remove it by `ekiden member remove {member}`, empty its data directory, and have it join as a new one: `ekiden server invite member`"
+        "this server's state checksum differs from the other servers' after entry {index}: its disk or memory is \
+         faulty, or it ran a different binary. Its data cannot be trusted: run `ekiden server remove {member}`, \
+         empty its data directory, and join it as a new server with `ekiden server join-token member`"
     )]
     Strayed {
-        /// This member.
+        /// This server's ID.
         member: u64,
-        /// The entry.
+        /// The index at which the states were compared.
         index: u64,
     },
-    /// Something that cannot happen did, and the thread said so as it panicked.
-    #[error("the replica's thread panicked")]
+    /// The thread panicked.
+    #[error("the replica thread panicked")]
     Panicked,
 }
 
-/// Everything that can reach the thread.
+/// A message to the replica thread.
 enum Event<M: Machine> {
     Submit(Payload, AnswerSender<M>),
     Read(ReadSender),
@@ -123,34 +125,34 @@ enum Event<M: Machine> {
     Stop,
 }
 
-/// A replica that is about to start: its inbox exists, its thread does not.
+/// A replica whose inbox exists but whose thread has not started.
 pub struct Starting<M: Machine> {
     inbox: SyncSender<Event<M>>,
     events: Receiver<Event<M>>,
 }
 
 impl<M: Machine> Starting<M> {
-    /// Makes the inbox, which the transport needs before the replica can use the transport.
-    #[expect(clippy::new_without_default, reason = "it does something: it opens a channel")]
+    /// Creates the inbox. The transport needs it before the replica can start.
+    #[expect(clippy::new_without_default, reason = "it opens a channel")]
     pub fn new() -> Self {
         let (inbox, events) = mpsc::sync_channel(INBOX_MAX);
         Self { inbox, events }
     }
 
-    /// Returns where the transport puts its news.
+    /// Returns the callback for transport events.
     pub fn inbox(&self) -> Inbox {
         let inbox = self.inbox.clone();
-        // A replica that has stopped wants no news.
+        // Events for a stopped replica are dropped.
         Arc::new(move |news| drop(inbox.send(Event::News(news))))
     }
 
     /// Opens the log and starts the thread.
     ///
-    /// `fatal` is called on that thread when the replica must not go on: a disk that failed, an entry that cannot be
-    /// read, a contradiction. Nobody has been answered then who should not have been; the process should end.
+    /// The thread calls `fatal` if the replica cannot continue, for example after a disk failure, an unreadable entry
+    /// or a broken invariant. Nothing has been wrongly acknowledged at that point, and the process should exit.
     ///
     /// # Errors
-    /// [`Error`]: nothing was started.
+    /// Returns an [`Error`] without starting anything.
     pub fn run(
         self,
         config: Config,
@@ -217,14 +219,14 @@ impl<M: Machine> Starting<M> {
         thread::Builder::new()
             .name("replica".to_owned())
             .spawn(move || {
-                // Nothing of it is used after a panic: it is dropped, and the process ends.
+                // After a panic the replica is only dropped, and the process exits.
                 let run = AssertUnwindSafe(|| replica.run(&self.events));
                 let res = panic::catch_unwind(run).unwrap_or(Err(Error::Panicked));
                 if let Err(error) = res {
                     fatal(error);
                 }
             })
-            .expect("the system lets us have threads");
+            .expect("failed to spawn a thread");
         Ok(handle)
     }
 }
@@ -235,7 +237,7 @@ struct Replica<M: Machine> {
     disk: Arc<dyn Disk>,
     side: Side<M>,
     id: u64,
-    /// For whoever compares it.
+    /// The state waiting to be checksummed.
     compared: Compared<M::View>,
     peers: Peers,
     metrics: Metrics,
@@ -244,16 +246,16 @@ struct Replica<M: Machine> {
     readers: HashMap<Ticket, ReadSender>,
     next_ticket: u64,
     spare: SpareState,
-    /// Set when it shall end: until when it may take.
+    /// The shutdown deadline, once a stop is requested.
     stopping: Option<Instant>,
-    /// When it last handed leadership over for want of room.
+    /// When leadership was last transferred because the disk was full.
     left_at: Option<Instant>,
-    /// There was no room for the snapshot that this member needs, and that was said.
+    /// Whether a lack of space for an incoming snapshot has been logged.
     lacks_room: bool,
-    /// Why it does not belong to the others any more.
+    /// Why this server was removed, if it was.
     dismissed: Option<String>,
     tick: Duration,
-    /// What the steady clock counts from.
+    /// The origin of the monotonic clock.
     started: Instant,
     clocks: Clocks,
     n_ticks: u32,
@@ -263,13 +265,13 @@ struct Replica<M: Machine> {
 type AnswerSender<M> = oneshot::Sender<Result<Answer<<M as Machine>::Reply>, Refused>>;
 type ReadSender = oneshot::Sender<Result<(), Refused>>;
 
-/// What is known of the log's next segment.
+/// The state of the log's next segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SpareState {
-    /// It is there, or not yet needed.
+    /// It exists or is not needed yet.
     Fine,
     Asked,
-    /// There was no room for it. Until there is, commands are refused: what is left of this segment is for raft.
+    /// The disk is full. Commands are rejected so that the rest of the current segment is left for Raft.
     NoRoom {
         again_at: Instant,
     },
@@ -300,8 +302,8 @@ impl<M: Machine> Replica<M> {
                 self.leave_office_without_room();
                 self.look_at_clocks();
                 self.look_at_members();
-                // One tick for a pause of any length: a member that was asleep has heard nobody meanwhile, and
-                // must listen before it stands for election.
+                // A pause of any length counts as one tick, so a suspended member listens for a leader before it
+                // campaigns.
                 next_tick = Instant::now() + self.tick;
             }
         }
@@ -314,7 +316,7 @@ impl<M: Machine> Replica<M> {
 
     fn take(&mut self, event: Event<M>) {
         match event {
-            // Their senders are dropped, which says it.
+            // Dropping the sender tells the caller that the replica has stopped.
             Event::Submit(..) | Event::Read(_) if self.stopping.is_some() => {}
             Event::Submit(_, answer) if matches!(self.spare, SpareState::NoRoom { .. }) => {
                 self.metrics.refused();
@@ -347,7 +349,7 @@ impl<M: Machine> Replica<M> {
                 self.handle(Input::SnapshotSent(peer, arrived));
             }
             Event::News(News::Met(peer, address)) => {
-                // Else the state says it.
+                // Otherwise the state has the address.
                 if self.member.machine().members().is_empty() {
                     self.peers.meet(peer, address);
                 }
@@ -373,15 +375,15 @@ impl<M: Machine> Replica<M> {
         }
     }
 
-    /// Whether what another member sends can be written down. While the disk is full, what is left of the log's segment is
-    /// kept for votes: entries are passed over, and sent again until there is room.
+    /// Returns whether there is space to persist a peer's message. While the disk is full, the rest of the segment is
+    /// reserved for votes. Entries are dropped, and the leader resends them.
     fn has_room_for(&mut self, message: &Message) -> bool {
         if message.has_snapshot() {
-            // A member that has accepted one has to write it. It is sent again, and again.
+            // An accepted snapshot must be written, so check first. The leader keeps resending it.
             let bytes = message.get_snapshot().data.len() as u64;
             let has_room = self.disk.room().is_none_or(|it| it > bytes + SNAPSHOT_HEAD_BYTES_MAX);
             if !has_room && !std::mem::replace(&mut self.lacks_room, true) {
-                tracing::warn!(bytes, "there is no room for the snapshot that this member needs: it is not taken");
+                tracing::warn!(bytes, "not enough disk space to accept the leader's snapshot");
             }
             self.lacks_room &= !has_room;
             return has_room;
@@ -393,15 +395,15 @@ impl<M: Machine> Replica<M> {
         entries == 0 || entries < self.log.room_for_entries()
     }
 
-    /// A leader whose disk is full hands over to a member that may have room. Whether it has is not known: if not, it hands
-    /// over in its turn, and nobody does so twice in a while, or an office would go round in a circle for ever.
+    /// Transfers leadership if the disk is full. The new leader's disk may be full too, so this is rate-limited to keep
+    /// leadership from circling forever.
     fn leave_office_without_room(&mut self) {
         let is_due = self.left_at.is_none_or(|it| it.elapsed() > IN_OFFICE_MIN);
         if matches!(self.spare, SpareState::NoRoom { .. })
             && is_due
             && let Some(next) = self.member.next_in_office()
         {
-            tracing::warn!("this member has no room for more of the log: it hands leadership over");
+            tracing::warn!("the disk is full; transferring leadership");
             self.left_at = Some(Instant::now());
             self.handle(Input::Transfer(next));
         }
@@ -428,7 +430,7 @@ impl<M: Machine> Replica<M> {
         }
     }
 
-    /// Dials those who belong to the cluster now, and shows who they are.
+    /// Updates the peer connections and publishes the membership.
     fn look_at_members(&mut self) {
         let group = self.member.group();
         let members = self.member.machine().members();
@@ -443,7 +445,7 @@ impl<M: Machine> Replica<M> {
         self.seen.send_if_modified(|it| std::mem::replace(&mut it.n_lapses, n_lapses) != n_lapses);
     }
 
-    /// Does what the member says, until it has nothing more to say.
+    /// Sends, writes and applies until the member is idle.
     fn perform(&mut self) -> Result<(), Error> {
         loop {
             let ready = self.member.ready();
@@ -494,8 +496,7 @@ impl<M: Machine> Replica<M> {
         Ok(())
     }
 
-    /// Tells everybody what there is to tell: first those who watch, so that who is answered finds the state that
-    /// his answer is about.
+    /// Publishes the output. The state goes first, so that a caller who gets a reply also sees its effect.
     fn tell(&mut self, output: Output<M>) -> Result<(), Error> {
         let applied = self.member.applied().index;
         if output.view.is_some() || output.status.is_some() {
@@ -515,12 +516,12 @@ impl<M: Machine> Replica<M> {
                 }
             });
         }
-        // Behind the state: who learns of an event from a leader finds the state that has it.
+        // Events follow the state, so that a subscriber on the leader sees a state that includes them.
         self.ring.push(output.replaced, output.events, applied);
         for (ticket, answer) in output.answers {
             if let Some((asked, sender)) = self.answers.remove(&ticket) {
                 self.metrics.answered(answer.is_ok(), asked.elapsed());
-                // Who asked may have gone.
+                // The caller may have given up.
                 let _ = sender.send(answer);
             }
         }

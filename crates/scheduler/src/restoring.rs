@@ -1,6 +1,6 @@
-//! A cluster that begins again from a snapshot: with one member, which nobody knew before.
+//! Restores a cluster from a backup, as a single server with a new ID.
 //!
-//! What the state must be for agents to obey it is decided in [`cluster::restored`]; here it becomes the log of a member.
+//! [`cluster::restored`] adjusts the state so that agents accept it. This module writes it out as the server's log.
 
 use crate::log::{Dir, Error as LogError, Frame, Log, Mark, Options, Recovered, SnapshotFile, write_snapshot};
 use crate::machine::Machine;
@@ -13,31 +13,31 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-/// The first term of the new log. Whoever knows higher ones is no member of it.
+/// The first term of the new log. Servers of the old cluster, with higher terms, are not members of it.
 const TERM: u64 = 1;
 
-/// Why a cluster cannot be restored here. Nothing was changed.
+/// Why a restore failed. Nothing was changed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// There is a log already.
-    #[error("{directory} has the log of a member: set that directory aside, and restore into an empty one")]
+    /// The directory already contains a log.
+    #[error("{directory} already contains a server's log: move it aside and restore into an empty directory")]
     Taken {
         /// The data directory.
         directory: String,
     },
-    /// Agents would not obey what this machine makes.
-    #[error("the clock of this machine says that it is earlier than when the cluster was saved: set it, and try again")]
+    /// The system clock is behind the backup, so agents would ignore the restored cluster's assignments.
+    #[error("the system clock is earlier than the time of the backup: correct the clock and try again")]
     Clock,
-    /// The disk.
+    /// A log error.
     #[error(transparent)]
     Log(#[from] LogError),
 }
 
-/// Makes an empty directory that of a member which has this state, and has the cluster of this name alone. Returns its
-/// number. `now` is the machine's clock.
+/// Initializes an empty directory as the only server of `cluster`, with `state`. Returns the server's ID. `now` is the
+/// system time.
 ///
 /// # Errors
-/// [`Error`].
+/// See [`Error`].
 pub fn restore(path: &Path, cluster: &str, state: State, now: SystemTime) -> Result<u64, Error> {
     let now = Timestamp(now.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_millis() as u64);
     let (entry, id) = (first_entry(now), state.restoring_member());
@@ -50,7 +50,7 @@ pub fn restore(path: &Path, cluster: &str, state: State, now: SystemTime) -> Res
         return Err(Error::Taken { directory: path.display().to_string() });
     }
     let disk = dir.claim(cluster, id, &[])?.disk;
-    // Where it is reached it says when it leads.
+    // The server records its addresses once it is the leader.
     let state = state.restored(entry, Member { disk, ..Member::default() });
     let mark = Mark { index: state.index(), term: TERM };
     let data = State::save(&state.view()).into();
@@ -59,12 +59,12 @@ pub fn restore(path: &Path, cluster: &str, state: State, now: SystemTime) -> Res
     let hard_state = HardState { term: TERM, commit: mark.index, ..HardState::default() };
     log.append(&Frame { hard_state: Some(hard_state), snapshot: Some(mark), entries: Vec::new() })?;
     let io =
-        |source| LogError::Io { operation: "give the files to the owner of", file: path.display().to_string(), source };
+        |source| LogError::Io { operation: "change the owner of the files in", file: path.display().to_string(), source };
     give_to_owner(path).map_err(io)?;
     Ok(id)
 }
 
-/// The paths of secrets with a value that these keys do not open.
+/// Returns the paths of secrets that have a value `keys` cannot decrypt.
 pub fn unopened(state: &State, keys: &Keyring) -> Vec<String> {
     let opens = |path: &PathId, sealed: &Sealed| keys.open(path.as_str(), sealed.as_bytes()).is_ok();
     let closed = state.secrets().filter(|it| it.values.values().any(|value| !opens(&it.path, &value.sealed)));

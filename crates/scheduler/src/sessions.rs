@@ -1,20 +1,18 @@
-//! The agents' sessions, as a machine: who is taken in, by which connection, what each is told, and who was heard of.
+//! The state machine for agent sessions: admission, outgoing messages and heartbeats.
 //!
-//! Pure: whoever owns it says what came over which connection, what the log answered and what happened; and performs
-//! the [`Effect`]s. What goes to an agent is fetched by [`Sessions::next`], when its connection has room for it:
-//! nothing queues, the last value wins.
+//! It does no I/O. The owner feeds it messages, log results and events, and performs the [`Effect`]s. A connection
+//! pulls its next message with [`Sessions::next`] when it can send, so nothing queues up and the latest value wins.
 //!
 //! A session goes through these phases:
 //!
 //! ```text
-//!   stranger ──Hello──▶ joining ──in the log, or there already──▶ open ──▶ over
-//!      │                   ╰─ the disk is full: it waits, and is heard of meanwhile
-//!      ╰──Hello to a member that does not lead──▶ over (told who leads), or passed on to the leader
+//!   awaiting hello ──Hello──▶ joining ──registered, or already known──▶ open ──▶ closed
+//!      │                         ╰─ disk full: waits, and its heartbeats count
+//!      ╰──Hello to a follower──▶ closed (redirected), or relayed to the leader
 //! ```
 //!
-//! Sessions live and die with an office: who sits on a member that does not lead any more is told so. A sign of life
-//! counts when it comes, whatever the log is busy with, also of a node that is still joining: what keeps it from being
-//! taken in may be ours.
+//! Sessions last for one leadership term, and agents are redirected when it ends. A heartbeat counts on arrival,
+//! however busy the log is. This includes joining nodes, because the delay may be the server's fault.
 
 mod due;
 mod join;
@@ -38,43 +36,43 @@ use model::catalog::Gone;
 use model::protocol::{FromAgent, Observation, Pace, ToAgent};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// A connection, as whoever accepts them numbers it.
+/// A connection ID, assigned by the owner.
 pub type LinkId = u64;
 
-/// Something that was asked of the log.
+/// Identifies a pending log request.
 pub type Question = u64;
 
-/// An agent that does not introduce itself in this time is hung up on, milliseconds.
+/// A connection is closed if no hello arrives within this time.
 const HELLO_WITHIN_MS: u64 = 5_000;
 
-/// From a refusal that will pass (the disk is full, too much is waiting) to the next attempt, milliseconds.
+/// Retry delay after a temporary failure, such as a full disk or overload.
 const AGAIN_MS: u64 = 500;
 
-/// An agent that gives signs of life but has not taken its orders after so long is as good as deaf, milliseconds. A
-/// busy one takes them within a second.
+/// An agent that sends heartbeats but does not acknowledge its assignments within this time is considered stalled. A
+/// busy agent takes under a second.
 const OBEYS_WITHIN_MS: u64 = 10_000;
 
-/// No member serves more agents. Ten times as many as it was measured with.
+/// Session limit per server: ten times the largest number benchmarked.
 const SESSIONS_MAX: usize = 20_000;
 
-/// So many connections may be there that have not said yet who they are; then the oldest of them goes.
+/// Limit on connections awaiting a hello. The oldest is closed to make space.
 const STRANGERS_MAX: usize = 1_024;
 
-/// So many members' questions wait to be told to one agent.
+/// Limit on queries waiting to be sent to one agent.
 const TICKETS_MAX: usize = 64;
 
-/// What a member goes by.
+/// Session settings.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// Where members are reached by agents, by id.
+    /// The servers' RPC addresses, by ID.
     pub members: BTreeMap<u64, String>,
-    /// By what the authorities are known that members believe.
+    /// Fingerprints of the CAs that the servers trust.
     pub authorities: Vec<String>,
-    /// A node whose agent is silent for so long is given up, milliseconds.
+    /// The node heartbeat timeout, in milliseconds.
     pub loss_after_ms: u64,
 }
 
-/// All sessions of one member.
+/// All agent sessions of one server.
 #[derive(Debug)]
 pub struct Sessions {
     config: Config,
@@ -82,12 +80,12 @@ pub struct Sessions {
     leading: bool,
     leader: Option<u64>,
     links: BTreeMap<LinkId, Session>,
-    /// Those that have not said who they are, oldest first.
+    /// Connections awaiting a hello, oldest first.
     strangers: BTreeSet<LinkId>,
     nodes: BTreeMap<NodeId, Seat>,
-    /// Who lives by which identity, while this member leads.
+    /// Tracks which agent process holds each identity during this term.
     claims: Claims,
-    /// When something is due for a session or a node, or earlier.
+    /// An alarm per session or node, at or before its next deadline.
     alarms: Alarms<Party>,
     #[cfg(test)]
     n_looked: u64,
@@ -97,94 +95,93 @@ pub struct Sessions {
     effects: Vec<Effect>,
 }
 
-/// What is to be done.
+/// An action for the owner to perform.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Put this into the log; come back with [`Sessions::answered`].
+    /// Submits a command. Report the result with [`Sessions::answered`].
     Submit {
-        /// Returned with the answer.
+        /// The request ID to return with the result.
         question: Question,
-        /// Whose agent wants it.
+        /// The node whose agent issued the command.
         agent: NodeId,
-        /// What.
+        /// The command.
         command: Command,
     },
-    /// Make sure that this member leads and has everything that is in the log; come back with [`Sessions::answered`].
+    /// Performs a linearizable read. Report the result with [`Sessions::answered`].
     Read {
-        /// Returned with the answer.
+        /// The request ID to return with the result.
         question: Question,
     },
-    /// There is something for [`Sessions::next`].
+    /// [`Sessions::next`] has something for this connection.
     Wake(LinkId),
 }
 
-/// What the log answered.
+/// The result of a log request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// It is so, or was already.
+    /// The request succeeded or changed nothing.
     Done,
-    /// The cluster refuses it, and will again.
+    /// The command was rejected, and a retry would be too.
     Refused {
-        /// Why.
+        /// The reason.
         reason: String,
     },
-    /// Nothing was done, for want of room or of time; later it may be.
+    /// The disk is full or the server is overloaded. Nothing was changed, and a retry may succeed.
     NotNow,
-    /// This member does not lead, or nobody knows what became of it.
+    /// This server is not the leader, or the outcome is unknown.
     Gone,
 }
 
-/// What a connection has to do next.
+/// A connection's next action.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Letter {
-    /// Send this.
+    /// Sends a message.
     Say(ToAgent),
-    /// Tell [`Sent`] of this, and send what it makes of it.
+    /// Passes changes to [`Sent`] and sends the resulting messages.
     News {
-        /// Whose assignments.
+        /// The node whose assignments changed.
         node: NodeId,
-        /// What is new.
+        /// The changes.
         news: News,
     },
-    /// From now on pass everything on between the agent and this member, beginning with this message.
+    /// Relays the connection to the leader from now on, starting with `hello`.
     Relay {
         /// The leader's id.
         to: u64,
-        /// What the agent said.
+        /// The agent's hello.
         hello: FromAgent,
     },
-    /// Close the connection.
+    /// Closes the connection.
     End,
 }
 
-/// One connection.
 #[derive(Debug)]
 struct Session {
     protocol: u32,
-    /// It comes by way of another member.
+    /// Whether another server relays the connection.
     passed_on: bool,
     life: Life,
     phase: Phase,
-    /// When something last came.
+    /// When the last message arrived.
     heard_at: Timestamp,
     welcome: Option<ToAgent>,
     alive: bool,
     reported: Option<u64>,
     gone: Option<Gone>,
-    /// It answers questions over connections of their own.
+    /// Whether the agent supports queries over separate connections.
     opens: bool,
-    /// It was not told yet what to keep of the cluster.
+    /// Whether the agent still needs the current server addresses and CAs.
     keeps: bool,
-    /// Of the questions that it was not told of yet, in the order in which they were asked.
+    /// Tickets of queries not yet sent to the agent, in order.
     tickets: VecDeque<u64>,
     news: News,
     relay: Option<(u64, FromAgent)>,
     farewell: Option<ToAgent>,
     report: Option<Report>,
     strangers: Option<Strangers>,
-    /// The newest orders that its agent says it has taken, if it says so at all.
+    /// The latest generation that the agent acknowledged, if it sends acknowledgements.
     obeys: Option<u64>,
-    /// Orders that it was sent and has not taken yet: the newest, and since when.
+    /// The latest unacknowledged generation, and when the wait began.
     owes: Option<(u64, Timestamp)>,
 }
 
@@ -204,19 +201,19 @@ enum Phase {
     Open {
         node: NodeId,
     },
-    /// The leader serves it, through this member.
+    /// Relayed to the leader through this server.
     Relayed,
     Over,
 }
 
-/// What is under way to get something into the log.
+/// The state of a log request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Attempt {
     Asked(Question),
     WaitsUntil(Timestamp),
 }
 
-/// A report that is not in the log yet. There is one at a time.
+/// A report that is not in the log yet. A session has at most one.
 #[derive(Debug)]
 struct Report {
     sequence: u64,
@@ -225,42 +222,42 @@ struct Report {
     attempt: Attempt,
 }
 
-/// Containers that nobody speaks of, and that are not in the log yet.
+/// Orphaned containers that are not in the log yet.
 #[derive(Debug)]
 struct Strangers {
     strangers: Vec<Stranger>,
     attempt: Attempt,
 }
 
-/// An agent's process. One that does not say which it is has drawn 0.
+/// Identifies an agent process by a random number, which is 0 if the agent sends none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Life {
     identity: u64,
     drawn: u64,
 }
 
-/// What is known of a node beside its session.
+/// Per-node state that outlives a session.
 #[derive(Debug, Default)]
 struct Seat {
     link: Option<LinkId>,
-    /// Reports that are on their way into the log, also of earlier sessions: until they are there nobody knows what is
-    /// news.
+    /// Reports in flight, including those of earlier sessions. While there are any, the state cannot be used to filter
+    /// out known observations.
     n_reports: u32,
-    /// Why it takes no new instances, as its agent says.
+    /// The agent's reason for not accepting new instances.
     own: Option<String>,
-    /// Why Consul cannot be told of them, as its agent says.
+    /// The agent's reason for failing to register services in Consul.
     mute: Option<String>,
-    /// How its machine's clock is; absent: nothing was heard of it yet.
+    /// The node's clock skew, once the agent has reported its time.
     clock: Option<NodeClock>,
-    /// Its agent does not take its orders.
+    /// The agent is not acknowledging its assignments.
     deaf: bool,
-    /// What of that is to be told to the log.
+    /// The pending write of these conditions to the log.
     degrade: Option<Attempt>,
 }
 
 #[derive(Debug)]
 enum Asked {
-    /// Whether the leader's state has everything; the node is in it as it describes itself.
+    /// A linearizable read for a node that is already registered with the same description.
     Known {
         link: LinkId,
     },
@@ -280,7 +277,7 @@ enum Asked {
 }
 
 impl Sessions {
-    /// A member's, that does not lead yet.
+    /// Creates the sessions of a server that is not the leader yet.
     pub fn new(config: Config) -> Self {
         Self {
             pace: Pace::of(config.loss_after_ms),
@@ -301,27 +298,27 @@ impl Sessions {
         }
     }
 
-    /// How many agents are taken in.
+    /// Returns the number of admitted agents.
     pub fn len(&self) -> usize {
         self.nodes.values().filter(|it| it.link.is_some()).count()
     }
 
-    /// Whether no agent is taken in.
+    /// Returns whether no agent is admitted.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// What is to be done since the last call, in order.
+    /// Takes the pending effects, in order.
     pub fn effects(&mut self) -> Vec<Effect> {
         std::mem::take(&mut self.effects)
     }
 
-    /// The signs of life since the last call.
+    /// Takes the heartbeats received since the last call.
     pub fn heard(&mut self) -> BTreeMap<NodeId, Sign> {
         std::mem::take(&mut self.heard)
     }
 
-    /// Members are reached there from now on, and believe these authorities; all agents are told.
+    /// Updates the server addresses and trusted CAs, and sends any change to all agents.
     pub fn know(&mut self, members: BTreeMap<u64, String>, authorities: Vec<String>) {
         if (&self.config.members, &self.config.authorities) == (&members, &authorities) {
             return;
@@ -333,27 +330,27 @@ impl Sessions {
         }
     }
 
-    /// This member leads from now on.
+    /// Starts a term as the leader.
     pub fn take_office(&mut self, clock: Timestamp) {
         self.leave(None);
         self.leading = true;
         self.claims = Claims::new(self.config.members.len() < 2, clock);
     }
 
-    /// This member does not lead; who does, if that is known.
+    /// Becomes a follower of `leader`, if it is known.
     pub fn follow(&mut self, leader: Option<u64>) {
         if self.leading || self.leader != leader {
             self.leave(leader);
         }
     }
 
-    /// Ends all sessions, because the member ends.
+    /// Closes all sessions for shutdown.
     pub fn close(&mut self) {
         self.leave(None);
     }
 
-    /// Nothing of one office outlives it: what was asked of the log may come to nothing, and signs of life are for the
-    /// next leader to hear.
+    /// Discards all state of the term: pending log requests may never complete, and heartbeats belong to the next
+    /// leader.
     fn leave(&mut self, leader: Option<u64>) {
         self.leading = false;
         self.leader = leader;
@@ -367,8 +364,7 @@ impl Sessions {
         }
     }
 
-    /// A connection came whose greeting names this protocol, or was passed on by another member. None: there are too many, it
-    /// is to be closed.
+    /// Registers a new connection. Returns false if there are too many, in which case the caller must close it.
     pub fn open(&mut self, link: LinkId, protocol: u32, passed_on: bool, clock: Timestamp) -> bool {
         if self.links.len() >= SESSIONS_MAX {
             return false;
@@ -405,12 +401,12 @@ impl Sessions {
         true
     }
 
-    /// A connection is gone.
+    /// Handles a closed connection.
     pub fn closed(&mut self, link: LinkId, clock: Timestamp) {
         self.strangers.remove(&link);
         self.alarms.clear(&Party::Session(link));
         let Some(Session { phase, life, .. }) = self.links.remove(&link) else { return };
-        // What was not ended by us was ended by the agent, or with it.
+        // The server did not close it, so the agent disconnected or exited.
         if matches!(phase, Phase::Joining { .. } | Phase::Open { .. }) {
             self.claims.hung_up(life.identity, life.drawn, clock);
         }
@@ -419,8 +415,8 @@ impl Sessions {
         }
     }
 
-    /// Has a node's agent open a connection for the answer to a question. False: it cannot be asked, or has enough to
-    /// answer.
+    /// Asks a node's agent to open a connection for a query. Returns false if the agent cannot be queried or has too
+    /// many pending.
     pub fn open_stream(&mut self, node: &NodeId, ticket: u64) -> bool {
         let Some(link) = self.nodes.get(node).and_then(|it| it.link) else { return false };
         let session = self.links.get_mut(&link).filter(|it| it.opens && it.tickets.len() < TICKETS_MAX);
@@ -430,13 +426,13 @@ impl Sessions {
         true
     }
 
-    /// The nodes whose agents can be asked.
+    /// Returns the nodes whose agents can be queried.
     pub fn answering(&self) -> impl Iterator<Item = &NodeId> {
         let answers = |link: Option<LinkId>| link.and_then(|it| self.links.get(&it)).is_some_and(|it| it.opens);
         self.nodes.iter().filter(move |it| answers(it.1.link)).map(|it| it.0)
     }
 
-    /// What a connection has to do next, if anything.
+    /// Returns a connection's next action, if any.
     pub fn next(&mut self, link: LinkId) -> Option<Letter> {
         let Some(session) = self.links.get_mut(&link) else { return Some(Letter::End) };
         let say = |it| Some(Letter::Say(it));
@@ -472,16 +468,17 @@ impl Sessions {
         }
     }
 
-    /// Orders of this generation are about to be sent; `more` of the first set follow.
+    /// Records that assignments of `generation` are about to be sent. `more` is set if further parts of the initial set
+    /// follow.
     pub fn sending(&mut self, link: LinkId, generation: u64, more: bool, clock: Timestamp) {
         let Some(session) = self.links.get_mut(&link) else { return };
-        // What is only now sent of the first set says that the part before it went through.
+        // Sending another part of the initial set shows that the previous part went through.
         let since = session.owes.filter(|_| !more).map_or(clock, |it| it.1);
         session.owes = Some((generation, since));
         self.remind(Party::Session(link));
     }
 
-    /// An agent said something.
+    /// Handles a message from an agent.
     pub fn said(&mut self, link: LinkId, message: FromAgent, state: &State, clock: Timestamp) {
         let Some(session) = self.links.get_mut(&link) else { return };
         session.heard_at = clock;
@@ -491,7 +488,7 @@ impl Sessions {
             self.claims.hear(session.life.identity, session.life.drawn, id, clock);
         }
         match (&session.phase, message) {
-            // What an agent says while it is passed on is a sign of life; the leader will ask for more.
+            // Ignore messages until the relay starts. They are heartbeats, and the leader will get later ones.
             (Phase::Over | Phase::Relayed, _) => {}
             (Phase::Stranger, hello @ FromAgent::Hello { .. }) => {
                 self.strangers.remove(&link);
@@ -509,15 +506,15 @@ impl Sessions {
                 self.heard.insert(node.clone(), session.sign(clock));
                 self.told(link, node, message, state, clock);
             }
-            // Out of order, or not for us.
+            // The message is unexpected in this phase.
             _ => self.end(link, None),
         }
         self.remind(Party::Session(link));
     }
 
-    /// The log answered.
+    /// Handles the result of a log request.
     pub fn answered(&mut self, question: Question, answer: Answer, state: &State, clock: Timestamp) {
-        // None is of an earlier office.
+        // Requests from an earlier term are unknown.
         let Some(asked) = self.questions.remove(&question) else { return };
         match &asked {
             Asked::Known { link } => self.joined(*link, question, answer, false, state, clock),
@@ -541,12 +538,12 @@ impl Sessions {
         ToAgent::Elsewhere { leader: self.leader.and_then(|it| self.config.members.get(&it)).cloned() }
     }
 
-    /// Ends a session for good, because it is not what it says.
+    /// Permanently rejects an agent whose claimed identity is wrong.
     pub fn refuse(&mut self, link: LinkId, reason: String) {
         self.end(link, Some(ToAgent::Refused { reason }));
     }
 
-    /// Ends a session; the agent is told this first.
+    /// Closes a session after sending `farewell`.
     fn end(&mut self, link: LinkId, farewell: Option<ToAgent>) {
         self.strangers.remove(&link);
         let Some(session) = self.links.get_mut(&link) else { return };
@@ -566,7 +563,7 @@ impl Sessions {
 }
 
 impl Asked {
-    /// For whom it was asked.
+    /// Returns the session or node that the request belongs to.
     fn party(self) -> Party {
         match self {
             Self::Known { link }

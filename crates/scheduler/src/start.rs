@@ -1,4 +1,4 @@
-//! Starts one member: its log, its replica, its peers, its office and its port.
+//! Starts a server: its log, replica, peer transport, leader loop and RPC listener.
 
 use crate::certificates::{Certifier, Enrollment};
 use crate::control::{Control, random_cluster};
@@ -18,52 +18,52 @@ use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-/// How often those are looked for who were removed while they were connected.
+/// How often the connections of removed clients are closed.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// Where another member's connection is to end, its client's request under way is answered in this time.
+/// How long a forwarded API request may take to finish when its connection must close.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(1);
 
-/// So much of what a member passes on waits to be read.
+/// Buffer size for forwarded API connections.
 const HTTP_BYTES: usize = 64 << 10;
 
 /// Agents of a release without certificates cannot connect until they are upgraded. Their nodes are not marked lost for
 /// this long after the server's first start with a certificate.
 const AGENT_UPGRADE_GRACE: Duration = Duration::from_mins(10);
 
-/// How one member runs, checked.
+/// A server's validated configuration.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// The cluster's name: members of another one are refused.
+    /// The cluster name. Servers of other clusters are rejected.
     pub cluster: String,
-    /// Which member this is; not 0.
+    /// This server's ID. Must not be 0.
     pub id: u64,
-    /// Where this member is reached; and with whom it founds the cluster, where it does.
+    /// This server's addresses, and those of the other initial servers when bootstrapping.
     pub members: BTreeMap<u64, Member>,
-    /// Where the others were when this one joined them, by id; none where it founds the cluster.
+    /// The other servers' addresses at the time this one joined, or `None` when bootstrapping.
     pub joined: Option<BTreeMap<u64, String>>,
-    /// Where the log and the snapshots are.
+    /// The directory for the log and snapshots.
     pub data_dir: PathBuf,
-    /// The length of a raft tick; an election takes 8 to 14 of them.
+    /// The length of a Raft tick. The election timeout is 8 to 14 ticks.
     pub tick: Duration,
-    /// A snapshot is made after so many entries.
+    /// Number of entries between snapshots.
     pub snapshot_entries: u64,
-    /// What the operator has set for the whole cluster; counts while this member leads.
+    /// Cluster-wide settings, which apply while this server is the leader.
     pub settings: Settings,
-    /// Nothing is to be written that the version before cannot read, also once all members have this one.
+    /// Keeps writing the previous version's format even after all servers are upgraded.
     pub holds_formats: bool,
     /// When servers and agents may enroll without a join token.
     pub enrollment: Enrollment,
 }
 
-/// Starts a member.
+/// Starts a server, which runs until `shutdown`.
 ///
-/// `identity` is what the others know this member by; `listener` is the port for members and agents; `api` takes those of
-/// them that come with requests of their clients. `fatal` is called, once and on another thread, when the member must not go
-/// on (its disk failed): the process should end, with an error. The member runs until `shutdown`.
+/// `identity` holds its TLS credentials. `listener` is the RPC port for servers and agents, and `api` receives the API
+/// connections that other servers forward. `fatal` is called once, on another thread, if the server cannot continue,
+/// such as after a disk failure. The process should then exit with an error.
 ///
 /// # Errors
-/// When the data directory cannot be used, is used by another process, or is damaged.
+/// Fails if the data directory is unusable, locked by another process, or corrupt.
 pub fn start(
     config: Config,
     identity: Identity,
@@ -116,7 +116,7 @@ pub fn start(
     let peers = Peers::dial(&peers_config, &inbox);
     let mut replica_config = replica::Config::new(id, founders);
     replica_config.tick = tick;
-    // A leader looks once in the shortest time of an election whether a quorum was heard of since it last looked.
+    // A leader checks its quorum once per minimum election timeout, so it can take two to notice.
     let step_down = tick * 2 * replica_config.member.election_ticks.0 as u32;
     replica_config.member.snapshot_entries = snapshot_entries;
     let metrics = replica::Metrics::new(registry);
@@ -141,18 +141,18 @@ pub fn start(
     Ok(control)
 }
 
-/// The founders with their addresses. Nobody where the list of members was edited since, and lacks one: who is not in the
-/// state raft would not count on any more.
+/// Returns the initial servers with their addresses. Returns none if the configured list now lacks one, because a
+/// server missing from the state would be removed from Raft.
 fn those(founders: &[u64], members: &BTreeMap<u64, Member>) -> BTreeMap<u64, Member> {
     let missing: Vec<_> = founders.iter().filter(|it| !members.contains_key(it)).collect();
     if missing.is_empty() {
         return founders.iter().filter_map(|it| Some((*it, members.get(it)?.clone()))).collect();
     }
-    tracing::warn!(?founders, ?missing, "the list of members lacks some of those with whom this cluster was founded");
+    tracing::warn!(?founders, ?missing, "the server list is missing some of this cluster's initial servers");
     BTreeMap::new()
 }
 
-/// What the listener goes by.
+/// Returns the listener's source of membership information.
 fn look(control: &Control) -> peers::Look {
     let seen = control.replica().watch();
     Arc::new(move || {
@@ -173,7 +173,7 @@ async fn record_peer(control: &Control, id: u64, member: Member) {
     control.enroll(id, member).await;
 }
 
-/// Takes connections of members and agents until `shutdown`; then stops the member.
+/// Accepts server and agent connections until `shutdown`, then stops the server.
 async fn accept(
     control: Control,
     certifier: Certifier,
@@ -192,8 +192,8 @@ async fn accept(
             accepted = listener.accept() => match accepted {
                 Ok((stream, _)) => stream,
                 Err(error) => {
-                    // Out of file descriptors, most likely; some will be free again.
-                    tracing::warn!(%error, "cannot take a connection");
+                    // Most likely out of file descriptors, which is temporary.
+                    tracing::warn!(%error, "cannot accept a connection");
                     tokio::time::sleep(Duration::from_millis(100)).await;
                     continue;
                 }
@@ -229,7 +229,7 @@ async fn accept(
             };
             let mut serve = Box::pin(serve);
             if stay.run_until_cancelled(&mut serve).await.is_none() && asks {
-                // What a client has asked for by another member is answered.
+                // Let a forwarded API request finish.
                 let _ = tokio::time::timeout(ANSWERED_WITHIN, serve).await;
             }
         });

@@ -1,4 +1,4 @@
-//! `cluster::State` as what is replicated.
+//! Implements the replicated state machine for `cluster::State`.
 
 use crate::machine::{Machine, Outcome, Payload, Stamp, Unreadable};
 use cluster::state::level::LEVEL;
@@ -11,33 +11,33 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The address of a user is an IP address and a port, or what a proxy said of it.
+/// Limit on a user's address, which is an IP address and port or a value reported by a proxy.
 const ADDRESS_BYTES_MAX: usize = 256;
 
-/// A command as it stands in the log, field-named: fields may be added, each with a default.
+/// A command as stored in the log. Fields are encoded by name, so new ones can be added with a default.
 #[derive(Serialize)]
 struct Write<'a> {
     principal: &'a Principal,
     command: &'a Command,
 }
 
-/// The same, to read.
+/// The owned form, for decoding.
 #[derive(Deserialize)]
 struct Read {
     principal: Principal,
     command: Command,
 }
 
-/// Writes a command in the form in which [`State`] is replicated.
+/// Encodes a command for the replicated [`State`].
 ///
 /// # Panics
-/// Never: commands have no content that the encoding refuses.
+/// Never, because every command can be encoded.
 pub fn payload(principal: &Principal, command: &Command) -> Payload {
     let payload = Payload::new(|bytes| rmp_serde::encode::write_named(bytes, &Write { principal, command }))
         .expect("a command can be encoded");
     match principal {
         Principal::User { .. } | Principal::Member(_) => payload,
-        // A plan of a leader that was deposed, or a report that a newer one has overtaken, must not come late.
+        // A deposed leader's plan or a superseded report must not be applied late.
         Principal::Leader | Principal::Agent(_) => payload.bound(),
     }
 }
@@ -58,7 +58,7 @@ impl Machine for State {
         let entry = Entry { index, time, moment, principal: principal.clone(), command };
         let mut reply = State::apply(self, entry);
         let events = match &mut reply {
-            // A user's answer may show what happened; nobody looks at it in the answers to plans and reports.
+            // Only replies to users need the events.
             Ok(applied) if matches!(principal, Principal::User { .. }) => applied.events.clone(),
             Ok(applied) => std::mem::take(&mut applied.events),
             Err(_) => Vec::new(),
@@ -72,12 +72,12 @@ impl Machine for State {
         if let Principal::Member(id) = principal {
             return match command {
                 Command::Announce { member, .. } | Command::Compared { member, .. } if member == id => Ok(()),
-                // It was told so by who comes.
+                // Submitted on behalf of a joining server or agent.
                 Command::InviteMember { .. } | Command::AddMembers { .. } | Command::Revoke { .. } => Ok(()),
                 _ => Err(not_forwarded()),
             };
         }
-        // Leaders and agents ask the member that leads, or nobody.
+        // Leader and agent commands are never forwarded.
         let Principal::User { address, name, .. } = principal else { return Err(not_forwarded()) };
         let printable = address.len() <= ADDRESS_BYTES_MAX
             && !address.chars().any(char::is_control)
@@ -118,14 +118,15 @@ impl Machine for State {
     }
 
     fn restore(data: &[u8]) -> Result<Self, Unreadable> {
-        // Fields that are not known belong to a higher level, and need not be looked for: snapshots are large.
+        // Skip the unknown-field check, which is slow on large snapshots. Such fields imply a higher format version,
+        // which is checked below.
         let state: State = rmp_serde::from_slice(data).map_err(|it| unreadable(&it))?;
         if state.level() > LEVEL { Err(too_new(state.level())) } else { Ok(state.indexed()) }
     }
 }
 
-/// Reads what a member wrote. A field that this program does not know is no less of an obstacle than a command: who passes
-/// over it has another state than the others from then on.
+/// Decodes a command. An unknown field is as fatal as an unknown command, because ignoring it would make the replicas
+/// diverge.
 fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Unreadable> {
     let mut unknown = None;
     let mut decoder = rmp_serde::Deserializer::from_read_ref(bytes);
@@ -135,30 +136,29 @@ fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Unreadable> {
     let read = serde_ignored::deserialize(&mut decoder, note).map_err(|it| unreadable(&it))?;
     match unknown {
         None => Ok(read),
-        Some(field) => Err(Unreadable { reason: format!("nothing is known of its field '{field}'") }),
+        Some(field) => Err(Unreadable { reason: format!("unknown field '{field}'") }),
     }
 }
 
 fn too_new(level: u32) -> Unreadable {
-    Unreadable { reason: format!("its formats are of level {level}, and this program reads those up to {LEVEL}") }
+    Unreadable { reason: format!("it uses format version {level}, but this binary supports up to {LEVEL}") }
 }
 
 fn not_forwarded() -> Unreadable {
-    Unreadable { reason: "it is none that a member forwards".to_owned() }
+    Unreadable { reason: "the command may not be forwarded".to_owned() }
 }
 
-/// What any event takes: itself, and what is small behind it.
+/// Base size of an event, including its small allocations.
 const EVENT_BYTES: usize = 256;
 
-/// What a record of a deployment shares with no other one, besides its changes.
+/// Unshared size of a deployment record, excluding its changes.
 const DEPLOYMENT_BYTES: usize = 8 * 1024;
 
-/// What a change takes in a deployment's first record.
+/// Size of one change in a deployment's first record.
 const CHANGE_BYTES: usize = 192;
 
-/// About how many bytes an event keeps alive. Definitions count as what they take in the log, once: a version that has
-/// only another number of instances shares the one before; later records of a deployment share most changes with the
-/// first one.
+/// Estimates the bytes that an event keeps alive. A definition counts once, at its encoded size: a version that only
+/// scales shares the previous one. Later deployment records share most changes with the first.
 fn weight(event: &Event) -> usize {
     let texts = |it: &Instance| {
         let causes = it.checks.iter().filter_map(|it| it.last_failure_cause.as_ref()).map(String::len);
@@ -213,7 +213,7 @@ fn weight(event: &Event) -> usize {
         }
 }
 
-/// Counts what is written to it.
+/// A writer that only counts bytes.
 struct Counted(usize);
 
 impl std::io::Write for Counted {

@@ -1,7 +1,7 @@
-//! Secrets, sealed and opened: the shell around the keys of the cluster.
+//! Encrypts and decrypts secrets with the cluster's keys.
 //!
-//! A value is sealed when a user sets it, before it is in any log, and opened when the assignment of an instance that has it
-//! is sent to its node. When something was sealed by a key that is missing, the others are asked for it (`keys`).
+//! A value is encrypted when a user sets it, before it reaches the log. It is decrypted when an assignment that uses it
+//! is sent to a node. If its key is missing, the `keys` module requests it from the other servers.
 
 use cluster::{AppSpec, Clear, InstanceId, PathId, Sealed, State};
 use identity::{Error, Identity, Keyring, Unopened};
@@ -11,44 +11,45 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::SystemTime;
 use tokio::sync::Notify;
 
-/// A member's keys.
+/// A server's secret encryption keys.
 pub(crate) struct Vault {
-    /// Where they are kept; absent: nowhere.
+    /// Where the keys are persisted, if anywhere.
     data_dir: Option<PathBuf>,
-    /// Absent: they could not be read, and the log says why.
+    /// `None` if the keys could not be read. The error is logged.
     keys: RwLock<Option<Arc<Keyring>>>,
-    /// Told when a key is missing.
+    /// Notified when a key is missing.
     missing: Notify,
 }
 
 impl Vault {
-    /// Takes the keys of a member's data directory. One that has none, from before there were secrets, gets its own.
+    /// Loads the keys from a server's data directory. Generates a key if the directory predates secrets and has none.
     pub(crate) fn of(member: &Identity) -> Self {
         let data_dir = member.data_dir().map(ToOwned::to_owned);
         let vault = Self { data_dir, keys: RwLock::default(), missing: Notify::new() };
         if let Err(error) = vault.learn(&[]) {
-            tracing::error!(%error, "the keys of secrets cannot be used: none can be set, and no app with one starts");
+            tracing::error!(%error, "cannot load the secret encryption keys: secrets cannot be set, and apps that use them cannot \
+                     start");
         }
         vault
     }
 
-    /// What is told when a member lacks a key that others have.
+    /// Returns the signal that this server lacks a key that others have.
     pub(crate) const fn missing(&self) -> &Notify {
         &self.missing
     }
 
-    /// Seals a value for the secret of this path.
+    /// Encrypts a value for the secret at `path`.
     ///
     /// # Errors
-    /// Why it cannot, for people.
+    /// Returns a user-facing reason on failure.
     pub(crate) fn seal(&self, path: &PathId, value: &Clear) -> Result<Sealed, String> {
         let keys = self.keys().ok_or("the file 'secret-keys' in its data directory cannot be used")?;
         let sealed = keys.seal(path.as_str(), value.expose(), SystemTime::now());
         sealed.map(Sealed::new).map_err(|it| it.to_string())
     }
 
-    /// Opens the secrets of those that are yet to start. What cannot be opened is left out: the agent says that it is
-    /// missing, and the log here why.
+    /// Decrypts the secrets of instances that have not started yet. Values that fail to decrypt are logged and omitted,
+    /// and the agent reports them as missing.
     pub(crate) fn open_for(&self, assignments: &[Assignment], state: &State) -> Vec<(InstanceId, Secrets)> {
         let opened = assignments.iter().map(|order| {
             let due = state.due(order).filter_map(|it| Some((it.name.to_owned(), self.open(it.path, it.sealed?)?)));
@@ -57,7 +58,7 @@ impl Vault {
         opened.filter(|it| !it.1.is_empty()).collect()
     }
 
-    /// What the registries of an app are shown, where there is anything.
+    /// Returns an app's registry credentials, if it has any.
     pub(crate) fn login_for(&self, spec: &AppSpec, state: &State) -> Option<Clear> {
         let due = state.registry_login(spec)?;
         self.open(due.path, due.sealed?)
@@ -67,7 +68,7 @@ impl Vault {
         match self.keys()?.open(path.as_str(), sealed.as_bytes()) {
             Ok(value) => Some(Clear::new(value)),
             Err(error) => {
-                tracing::error!(secret = %path, %error, "a secret cannot be opened");
+                tracing::error!(secret = %path, %error, "cannot decrypt a secret");
                 if matches!(error, Unopened::OtherKey(_)) {
                     self.missing.notify_one();
                 }
@@ -76,7 +77,8 @@ impl Vault {
         }
     }
 
-    /// Believes these keys of others, and what `ekiden server rekey` has written meanwhile. Waits for the disk.
+    /// Merges keys from other servers with those on disk, which `ekiden server rekey` may have changed. Blocks on disk
+    /// I/O.
     pub(crate) fn learn(&self, others: &[String]) -> Result<(), Error> {
         let before = self.keys();
         let kept = self.data_dir.as_deref().map(Keyring::load).transpose()?.flatten();
@@ -114,7 +116,7 @@ mod tests {
         Identity::keep(papers, dir).unwrap()
     }
 
-    /// A cluster with an app on its way to a node, that has this secret by the name `db`.
+    /// Returns a cluster with a starting app that uses this secret as `db`.
     fn cluster(path: &PathId, sealed: Sealed) -> State {
         let mut state = testing::cluster_of(0);
         let mut app = testing::app("/pay/api", 0);
@@ -135,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_is_opened_for_who_starts_with_it_also_by_a_member_that_learns_the_key() {
+    fn decrypts_for_starting_instances_after_learning_key() {
         let dirs = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
         let [ours, theirs] = dirs.each_ref().map(|it| Vault::of(&member(it.path())));
         let path = PathId::parse("/pay/db").unwrap();
@@ -148,8 +150,8 @@ mod tests {
         theirs.learn(&[ours.keys().unwrap().to_text()]).unwrap();
         assert_eq!(theirs.open_for(&orders, &state), given);
         let again = Vault::of(&member(dirs[1].path()));
-        assert_eq!(again.open_for(&orders, &state), given, "it was kept");
+        assert_eq!(again.open_for(&orders, &state), given, "the key was persisted");
         let runs = vec![Assignment { started: true, ..orders[0].clone() }];
-        assert_eq!(ours.open_for(&runs, &state), [], "it has it already");
+        assert_eq!(ours.open_for(&runs, &state), [], "a started instance already has its secrets");
     }
 }

@@ -1,8 +1,8 @@
-//! What another member may say: what cannot be true is refused before raft believes it.
+//! Validates peer messages before they reach Raft.
 //!
-//! raft trusts its peers. A term near the end of all numbers would be taken over, kept on disk and counted up at the
-//! next election; an index beyond the log, or a snapshot that cannot be read, ends the process, at every start again.
-//! None of that can come from a member that works, so none of it is listened to, whoever it is that speaks.
+//! raft-rs trusts its peers. It would adopt and persist a term near `u64::MAX`, then increment it at the next election.
+//! An index beyond the log or an unreadable snapshot would crash the process on every start. A healthy member never
+//! sends these, so they are rejected from any sender.
 
 use protobuf::Message as _;
 use raft::eraftpb::{ConfChange, ConfChangeV2, ConfState, Entry, EntryType, Message, MessageType, Snapshot};
@@ -11,62 +11,62 @@ use raft::{Raft, StateRole};
 use super::tail::Tail;
 use crate::machine::Payload;
 
-/// A member that was away finds the others at most so many terms ahead: an election ten times a second, for ten years.
-/// To reach the end of all terms takes as many messages again.
+/// The furthest a peer's term may be ahead: ten elections per second for ten years. Exhausting all terms would take as
+/// many messages again.
 const AWAY_TERMS_MAX: u64 = 1 << 32;
 
-/// No log has more entries: a million a second, for a hundred thousand years.
+/// The highest plausible index: a million entries per second for 100,000 years.
 const INDEX_MAX: u64 = 1 << 62;
 
-/// A member knows of others' entries at most so many more than it has.
+/// The furthest a peer's index may be ahead of the local log.
 const AWAY_ENTRIES_MAX: u64 = 1 << 32;
 
-/// Returns why a message cannot be true.
+/// Validates a message, returning the reason if it is invalid.
 pub(super) fn check(raft: &Raft<Tail>, message: &Message) -> Result<(), &'static str> {
     let last = raft.raft_log.last_index();
     let known = last.saturating_add(AWAY_ENTRIES_MAX);
     let kind = message.get_msg_type();
-    // What is forwarded to whoever leads has no term; what has none else is taken for this member's own.
+    // Only forwarded requests have no term. Raft would treat any other message without one as local.
     let forwarded = matches!(kind, MessageType::MsgPropose | MessageType::MsgReadIndex);
-    ensure(forwarded == (message.term == 0), "it has no term")?;
-    ensure(message.term <= raft.term.saturating_add(AWAY_TERMS_MAX), "its term cannot be true")?;
-    ensure(message.index <= INDEX_MAX && message.commit <= INDEX_MAX, "its index cannot be true")?;
+    ensure(forwarded == (message.term == 0), "its term is missing or unexpected")?;
+    ensure(message.term <= raft.term.saturating_add(AWAY_TERMS_MAX), "its term is out of range")?;
+    ensure(message.index <= INDEX_MAX && message.commit <= INDEX_MAX, "its index is out of range")?;
     match kind {
         MessageType::MsgAppend => check_append(message),
         MessageType::MsgSnapshot => check_snapshot(message.get_snapshot(), message.term, raft.id),
-        MessageType::MsgHeartbeat => ensure(message.commit <= known, "it commits what cannot be there"),
+        MessageType::MsgHeartbeat => ensure(message.commit <= known, "its commit index is out of range"),
         MessageType::MsgAppendResponse if raft.state == StateRole::Leader && message.term == raft.term => {
             let acknowledged = message.index <= last && message.request_snapshot <= last;
-            ensure(acknowledged, "it acknowledges what this member never sent")?;
-            ensure(message.reject_hint <= INDEX_MAX, "its index cannot be true")
+            ensure(acknowledged, "it acknowledges entries that this server never sent")?;
+            ensure(message.reject_hint <= INDEX_MAX, "its reject hint is out of range")
         }
-        MessageType::MsgReadIndex => ensure(message.get_entries().len() == 1, "it asks for nothing, or too much"),
-        MessageType::MsgReadIndexResp => ensure(message.index <= known, "it was told what cannot be there"),
-        // A leader hands over by its own decision; raft ends the process when it is to pass such a wish on.
+        MessageType::MsgReadIndex => ensure(message.get_entries().len() == 1, "a read index request must have exactly one entry"),
+        MessageType::MsgReadIndexResp => ensure(message.index <= known, "its read index is out of range"),
+        // Leadership transfers start locally. raft-rs panics when it has to forward one.
         MessageType::MsgHup
         | MessageType::MsgTransferLeader
         | MessageType::MsgBeat
         | MessageType::MsgUnreachable
         | MessageType::MsgSnapStatus
-        | MessageType::MsgCheckQuorum => Err("a member says that to itself only"),
+        | MessageType::MsgCheckQuorum => Err("the message type is local only"),
         _ => Ok(()),
     }
 }
 
 fn check_append(message: &Message) -> Result<(), &'static str> {
-    ensure((message.log_term == 0) == (message.index == 0), "what it follows cannot be there")?;
+    ensure((message.log_term == 0) == (message.index == 0), "its previous index and term are inconsistent")?;
     let mut before = (message.index, message.log_term);
     for entry in message.get_entries() {
         ensure(entry.index == before.0 + 1, "its entries have gaps")?;
         let in_order = before.1.max(1) <= entry.term && entry.term <= message.term;
-        ensure(in_order, "its entries are of terms that cannot be")?;
-        ensure(is_readable(entry), "it has an entry that this program cannot read")?;
+        ensure(in_order, "its entries have invalid terms")?;
+        ensure(is_readable(entry), "it has an entry that this binary cannot decode")?;
         before = (entry.index, entry.term);
     }
     Ok(())
 }
 
-/// Whether the entry can be opened. What a member cannot read it does not acknowledge, so no quorum commits it.
+/// Returns whether the entry can be decoded. Unreadable entries are not acknowledged, so they cannot reach a quorum.
 fn is_readable(entry: &Entry) -> bool {
     match entry.get_entry_type() {
         EntryType::EntryNormal => entry.data.is_empty() || Payload::open(&entry.data).is_ok(),
@@ -77,12 +77,12 @@ fn is_readable(entry: &Entry) -> bool {
 
 fn check_snapshot(snapshot: &Snapshot, term: u64, id: u64) -> Result<(), &'static str> {
     let metadata = snapshot.get_metadata();
-    ensure((1..=INDEX_MAX).contains(&metadata.index), "its snapshot's index cannot be true")?;
-    ensure((1..=term).contains(&metadata.term), "its snapshot's term cannot be true")?;
-    ensure(is_group_with(metadata.get_conf_state(), id), "its snapshot is of a group that cannot be")
+    ensure((1..=INDEX_MAX).contains(&metadata.index), "its snapshot index is out of range")?;
+    ensure((1..=term).contains(&metadata.term), "its snapshot term is out of range")?;
+    ensure(is_group_with(metadata.get_conf_state(), id), "its snapshot has an invalid membership")
 }
 
-/// Whether it is a group, not about to change, that this member belongs to.
+/// Returns whether `group` is a valid, non-joint configuration that includes `id`.
 fn is_group_with(group: &ConfState, id: u64) -> bool {
     let mut all: Vec<u64> = group.voters.iter().chain(&group.learners).copied().collect();
     let n = all.len();

@@ -1,8 +1,8 @@
-//! What time it is in the cluster, as one member knows it.
+//! A member's view of time in the cluster.
 //!
-//! Two answers to two questions. *How long does it last*: the cluster's own time, which every member carries on by its
-//! monotonic clock from what it last heard, and which whoever leads stamps on entries. *What does the calendar say*:
-//! of the wall clocks of all members that are heard of, the middle one; so one that is wrong makes nothing wrong.
+//! *Cluster time* measures durations. Each member advances it with its monotonic clock from the latest value it has
+//! received, and the leader stamps it on entries. *Wall-clock time* is the median of the wall clocks of all reachable
+//! members, so a single wrong clock has no effect.
 
 use std::collections::BTreeMap;
 
@@ -10,42 +10,42 @@ use cluster::{Moment, Timestamp};
 
 use crate::machine::Stamp;
 
-/// The two clocks of a machine, read at once.
+/// A simultaneous reading of a host's monotonic and wall clocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Now {
-    /// Milliseconds since some point before the member's start: never goes back.
+    /// Monotonic milliseconds since an arbitrary point before startup.
     pub steady_ms: u64,
-    /// Milliseconds since the Unix epoch, as far as the machine knows: may go anywhere at any time.
+    /// Milliseconds since the Unix epoch. May jump in either direction.
     pub wall_ms: u64,
 }
 
-/// What a member tells the others about time.
+/// The clock reading that a member sends to its peers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Reading {
-    /// Its wall clock.
+    /// The sender's wall clock.
     pub wall_ms: u64,
-    /// The cluster's own time, as it knows it.
+    /// The sender's cluster time.
     pub moment: Moment,
 }
 
-/// What was heard longer ago counts no more: its member may be gone, or its clock set.
+/// Older readings are ignored, since the member may be gone or its clock adjusted.
 const HEARD_MS: u64 = 10_000;
 
-/// Less is no correction: the calendar stands still for so long instead of going back.
+/// For a smaller backward step, the wall-clock stamp stands still instead of going back.
 const CORRECTION_MS: u64 = 1_000;
 
-/// A member is at most so far ahead of another that was away. More cannot be true: ten years.
+/// The furthest a peer's cluster time may be ahead: ten years.
 const AWAY_MS_MAX: u64 = 10 * 366 * 86_400_000;
 
 pub(super) struct Clock {
-    /// The cluster's own time was this …
+    /// Cluster time at `at_ms`.
     moment: Moment,
-    /// … when the steady clock showed this.
+    /// Monotonic time at which `moment` was set.
     at_ms: u64,
     now: Now,
-    /// The wall clocks of others: how far ahead of this member's steady clock, and when that was heard.
+    /// Each peer's wall clock as an offset from the local monotonic clock, and when it was received.
     others: BTreeMap<u64, (i64, u64)>,
-    /// The calendar's last stamp in the log.
+    /// The last wall-clock stamp in the log.
     stamped: Timestamp,
 }
 
@@ -59,37 +59,37 @@ impl Clock {
         self.now = Now { steady_ms, ..now };
     }
 
-    /// What deadlines of this member are counted by.
+    /// Returns monotonic time, used for local deadlines.
     pub(super) fn steady_ms(&self) -> u64 {
         self.now.steady_ms
     }
 
-    /// The cluster's own time.
+    /// Returns cluster time.
     pub(super) fn moment(&self) -> Moment {
         self.moment.plus_ms(self.now.steady_ms - self.at_ms)
     }
 
-    /// The stamp for an entry that is proposed now.
+    /// Returns the stamp for a new entry.
     pub(super) fn stamp(&self) -> Stamp {
         let (wall, last) = (self.calendar_ms(), self.stamped.0);
         let goes_back_a_little = wall < last && last - wall < CORRECTION_MS;
         Stamp { time: Timestamp(if goes_back_a_little { last } else { wall }), moment: self.moment() }
     }
 
-    /// Takes note of the stamp of an entry that was applied.
+    /// Records the stamp of an applied entry.
     pub(super) fn applied(&mut self, stamp: Stamp) {
         self.stamped = stamp.time;
         self.carry_on(stamp.moment);
     }
 
-    /// It is at least so late. Never goes back: a moment from the past says nothing.
+    /// Advances cluster time to at least `moment`.
     pub(super) fn carry_on(&mut self, moment: Moment) {
         if moment > self.moment() {
             (self.moment, self.at_ms) = (moment, self.now.steady_ms);
         }
     }
 
-    /// Takes note of another member's clocks.
+    /// Records a peer's clock reading.
     pub(super) fn heard(&mut self, from: u64, reading: Reading) {
         let ahead = reading.wall_ms.cast_signed().wrapping_sub(self.now.steady_ms.cast_signed());
         self.others.insert(from, (ahead, self.now.steady_ms));
@@ -102,12 +102,13 @@ impl Clock {
         Reading { wall_ms: self.now.wall_ms, moment: self.moment() }
     }
 
-    /// How far this member's wall clock is ahead of the cluster's calendar.
+    /// Returns how far the local wall clock is ahead of the cluster's.
     pub(super) fn ahead_ms(&self) -> i64 {
         self.now.wall_ms.cast_signed().saturating_sub(self.calendar_ms().cast_signed())
     }
 
-    /// The middle one of all wall clocks; of two the earlier: what was stamped too late cannot be taken back.
+    /// Returns the median of all wall clocks. Ties go to the earlier one, because a stamp in the future cannot be
+    /// undone.
     fn calendar_ms(&self) -> u64 {
         let Now { steady_ms, wall_ms } = self.now;
         let fresh = self.others.values().filter(|(_, at)| steady_ms - at <= HEARD_MS);
@@ -133,21 +134,21 @@ mod tests {
     }
 
     #[test]
-    fn own_time_goes_on_at_the_pace_of_the_steady_clock_whatever_the_wall_says() {
+    fn cluster_time_follows_monotonic_clock() {
         let mut clock = Clock::new(Moment(500), now(100, 50 * HOUR));
         for (steady, wall) in [(1_100, 51 * HOUR), (2_100, 1), (3_100, 20_000 * HOUR), (2_000, 50 * HOUR)] {
             clock.set(now(steady, wall));
         }
         assert_eq!(clock.moment(), Moment(3_500));
         clock.carry_on(Moment(2_000));
-        assert_eq!(clock.moment(), Moment(3_500), "the past says nothing");
+        assert_eq!(clock.moment(), Moment(3_500), "earlier times are ignored");
         clock.applied(Stamp { time: Timestamp(7), moment: Moment(9_000) });
         clock.set(now(3_200, 0));
         assert_eq!(clock.moment(), Moment(9_100));
     }
 
     #[test]
-    fn a_member_that_was_away_learns_how_late_it_is_and_nothing_impossible() {
+    fn catches_up_with_peers_but_ignores_impossible_time() {
         let mut clock = Clock::new(Moment(1), now(0, 0));
         clock.heard(2, Reading { wall_ms: 0, moment: Moment(HOUR) });
         assert_eq!(clock.moment(), Moment(HOUR));
@@ -156,23 +157,23 @@ mod tests {
     }
 
     #[test]
-    fn one_wrong_clock_of_three_is_not_believed_and_knows_it() {
+    fn median_outvotes_and_reports_wrong_clock() {
         let mut clock = Clock::new(Moment(1), now(0, 100 * HOUR));
-        assert_eq!(clock.stamp().time, Timestamp(100 * HOUR), "there is no other");
+        assert_eq!(clock.stamp().time, Timestamp(100 * HOUR), "no peers are known");
         clock.heard(2, wall(10 * HOUR));
-        assert_eq!(clock.stamp().time, Timestamp(10 * HOUR), "of two the earlier");
+        assert_eq!(clock.stamp().time, Timestamp(10 * HOUR), "the earlier of two");
         clock.heard(3, wall(10 * HOUR + 1_000));
         clock.set(now(500, 100 * HOUR));
         assert_eq!(clock.stamp().time, Timestamp(10 * HOUR + 1_500));
         assert_eq!(clock.ahead_ms(), (90 * HOUR - 1_500).cast_signed());
         clock.set(now(501, 0));
-        assert_eq!(clock.stamp().time, Timestamp(10 * HOUR + 501), "the middle one");
+        assert_eq!(clock.stamp().time, Timestamp(10 * HOUR + 501), "the median");
         clock.set(now(HEARD_MS + 1, 7 * HOUR));
-        assert_eq!((clock.stamp().time, clock.ahead_ms()), (Timestamp(7 * HOUR), 0), "nobody is heard");
+        assert_eq!((clock.stamp().time, clock.ahead_ms()), (Timestamp(7 * HOUR), 0), "all peer readings have expired");
     }
 
     #[test]
-    fn the_calendar_is_corrected_and_does_not_tremble() {
+    fn wall_clock_stamps_ignore_small_backward_steps() {
         let mut clock = Clock::new(Moment(1), now(0, 10 * HOUR));
         clock.applied(clock.stamp());
         clock.set(now(1, 10 * HOUR - CORRECTION_MS + 1));

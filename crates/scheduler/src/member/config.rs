@@ -1,45 +1,44 @@
-//! How a member behaves.
+//! Raft member configuration.
 
 use raft::ReadOnlyOption;
 
-/// The settings of one member. All but `id` and `incarnation` should be the same on all of them.
+/// One member's settings. All but `id` and `incarnation` should match across members.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// Which member this is. Not 0.
+    /// This member's ID. Must not be 0.
     pub id: u64,
-    /// All members of a new group. Afterwards the log says who belongs to it.
+    /// The initial voters of a new group. Afterwards, the log defines membership.
     pub voters: Vec<u64>,
-    /// Another number at every start: answers to questions of an earlier start must not be taken for present ones.
+    /// Differs on every start, so that responses to an earlier process's requests are ignored.
     pub incarnation: u64,
-    /// Ticks between two heartbeats of a leader.
+    /// Ticks between leader heartbeats.
     pub heartbeat_ticks: usize,
-    /// A follower stands for election after so many ticks without a leader: at least the first number, less than the
-    /// second. With two neighbouring numbers nothing is random.
+    /// The half-open range of the election timeout in ticks. Two consecutive numbers make it deterministic.
     pub election_ticks: (usize, usize),
-    /// How long a command or a read may wait for its answer, in milliseconds.
+    /// Timeout for commands and reads, in milliseconds.
     pub patience_ms: u64,
-    /// A command sent to the leader and not applied after so many ticks is sent again.
+    /// A forwarded command is resent if it is not applied within this many ticks.
     pub resend_ticks: u64,
-    /// Commands that may wait or be under way at once. Beyond it they are refused.
+    /// Limit on waiting and in-flight commands. Further ones are rejected.
     pub proposals_max: usize,
-    /// The longest command, in bytes.
+    /// Maximum command size in bytes.
     pub payload_bytes_max: usize,
-    /// A snapshot is made when so many entries were applied since the last one …
+    /// Number of applied entries that triggers a snapshot.
     pub snapshot_entries: u64,
-    /// … or when they have so many bytes.
+    /// Size of applied entries, in bytes, that triggers a snapshot.
     pub snapshot_bytes: usize,
-    /// Entries kept in memory in front of a snapshot, for members that are a little behind …
+    /// Entries before a snapshot to keep in memory for slightly lagging followers.
     pub keep_entries: u64,
-    /// … as long as they have no more bytes than this: a member that is further behind is sent the snapshot.
+    /// Size limit for those entries. A follower that is further behind receives the snapshot.
     pub keep_bytes: usize,
-    /// Entries of one message have no more bytes than this, unless one alone has more.
+    /// Size limit for the entries in one message. A single entry may exceed it.
     pub append_bytes: usize,
-    /// A snapshot on its way counts as lost after so many ticks without news of it.
+    /// Ticks after which an unconfirmed snapshot transfer counts as failed.
     pub snapshot_ticks: u64,
 }
 
 impl Config {
-    /// Returns settings for ticks of 100 milliseconds.
+    /// Returns the defaults for 100 ms ticks.
     pub fn new(id: u64, voters: Vec<u64>) -> Self {
         Self {
             id,
@@ -60,7 +59,8 @@ impl Config {
         }
     }
 
-    /// Returns what raft-rs is told. Its defaults send one entry per message and let a cut-off member disturb.
+    /// Returns the raft-rs configuration. Its defaults send one entry per message and let a partitioned member disrupt
+    /// the cluster.
     pub(super) fn raft(&self, applied: u64) -> raft::Config {
         raft::Config {
             id: self.id,
@@ -76,7 +76,7 @@ impl Config {
             // Who follows hears what is committed with the next entries, or the next heartbeat: to tell it at once takes
             // as many messages commit it (docs/decisions/0041).
             skip_bcast_commit: true,
-            // Never by lease: a paused leader would answer from the past.
+            // No lease reads: a paused leader would serve stale data.
             read_only_option: ReadOnlyOption::Safe,
             max_uncommitted_size: 128 << 20,
             max_committed_size_per_ready: 16 << 20,

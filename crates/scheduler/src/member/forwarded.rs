@@ -1,15 +1,15 @@
-//! What a leader remembers of commands that other members sent it.
+//! Deduplicates the commands that followers forward to the leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::proposals::Origin;
 
-/// Requests remembered per member. An older one that comes late is refused, and its member proposes it again.
+/// Requests remembered per member. An older one that arrives late is rejected, and its sender proposes it again.
 const REMEMBERED: usize = 1 << 16;
 
-/// Keeps a command that the network delivers twice from entering the log twice.
+/// Prevents a command that is delivered twice from entering the log twice.
 ///
-/// Only for one term: what belongs to another is refused anyway.
+/// Covers a single term, because commands from other terms are rejected anyway.
 #[derive(Default)]
 pub(super) struct Forwarded {
     term: u64,
@@ -18,13 +18,13 @@ pub(super) struct Forwarded {
 
 #[derive(Default)]
 struct Seen {
-    /// Everything up to here counts as seen.
+    /// All requests up to this number count as seen.
     floor: u64,
     above: BTreeSet<u64>,
 }
 
 impl Forwarded {
-    /// Returns whether the command may be proposed in `term`, and remembers that it was.
+    /// Returns whether the command may be proposed in `term`, and marks it as seen.
     pub(super) fn admit(&mut self, origin: Origin, term: u64) -> bool {
         if origin.term != term {
             return false;
@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_command_enters_the_log_once_and_only_in_its_term() {
+    fn admits_command_once_and_only_in_its_term() {
         let mut forwarded = Forwarded::default();
         let origin = |request, term| Origin { member: 2, incarnation: 1, request, term };
         assert!(forwarded.admit(origin(1, 3), 3));

@@ -1,53 +1,52 @@
-//! Who votes: the group follows what the machine wants of it, one member after another.
+//! Moves Raft membership toward the state machine's desired members, one change at a time.
 //!
-//! Who comes only listens until it has all that the others have, so that no majority counts on somebody who lacks much. Who
-//! goes is taken out alone, when the others can do without it, and a leader that shall go hands over first. Single changes
-//! overlap in a majority (Ongaro's thesis, 4.1), so nothing more is needed: the next one is proposed when the last one is
+//! A new member is a learner until it has caught up, so no quorum depends on a lagging member. A member is removed only
+//! if the others keep a quorum, and a leader transfers leadership before its removal. Majorities overlap across
+//! single-member changes (Ongaro's thesis, 4.1), so it is enough to propose each change after the previous one is
 //! applied.
 //!
-//! A new member begins without any group and with a snapshot, never with the log's first entries: it would make of them
-//! another group than the one that they were written for.
+//! A new member starts with no configuration and receives a snapshot. Replaying the log from the start would apply its
+//! changes to the wrong initial membership.
 
 use raft::eraftpb::{ConfChange, ConfChangeType, ConfState, Message, MessageType};
 
 use super::Member;
 use crate::machine::Machine;
 
-/// Who lacks no more entries than this is sent the rest with the next message.
+/// A member that lags by at most this many entries counts as caught up.
 const CLOSE_ENTRIES: u64 = 256;
 
-/// Before somebody is taken out, the others are heard of once more, in so many ticks.
+/// Before a removal, the other voters must respond again within this many ticks.
 const HEARD_WITHIN_TICKS: u64 = 10;
 
-/// The group of those who have the log, as this member sees it.
+/// Raft membership as this member sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Group {
-    /// Who votes.
+    /// The voters' IDs.
     pub voters: Vec<u64>,
-    /// Who only listens, until it has what the others have.
+    /// Non-voting members that are still catching up.
     pub learners: Vec<u64>,
-    /// Who of them was not heard of lately.
+    /// Members with no recent contact.
     pub silent: Vec<u64>,
 }
 
 impl Group {
-    /// Whether a member belongs to it.
+    /// Returns whether `id` is a voter or learner.
     pub fn has(&self, id: u64) -> bool {
         self.voters.contains(&id) || self.learners.contains(&id)
     }
 
-    /// Whether the others can go on when this one has gone.
+    /// Returns whether the others have a quorum without `id`.
     pub fn can_spare(&self, id: u64) -> bool {
         let others = || self.voters.iter().filter(|it| **it != id);
         !self.voters.contains(&id) || others().filter(|it| !self.silent.contains(it)).count() * 2 > others().count()
     }
 
-    /// Returns the next change that brings the group closer to what is wanted of it. `is_close`: whether a member has all
-    /// but the last entries.
+    /// Returns the next change toward the `wanted` membership. `is_close` reports whether a member has caught up.
     fn next_change(&self, wanted: &[u64], is_close: impl Fn(u64) -> bool) -> Option<(ConfChangeType, u64)> {
         let ready = self.learners.iter().find(|it| wanted.contains(it) && is_close(**it));
         let new = || wanted.iter().find(|it| !self.has(**it));
-        // Who comes is waited for, while it is there: there shall be enough when others go.
+        // Delay removals while a responsive learner is catching up, so that enough voters remain.
         let comes = || self.learners.iter().any(|it| wanted.contains(it) && !self.silent.contains(it));
         let all = || self.voters.iter().chain(&self.learners);
         let old = || all().find(|it| !wanted.contains(it) && self.can_spare(**it)).filter(|_| !comes());
@@ -59,7 +58,7 @@ impl Group {
 }
 
 impl<M: Machine> Member<M> {
-    /// Returns the group as this member sees it.
+    /// Returns the current membership.
     pub fn group(&self) -> Group {
         let ConfState { voters, learners, .. } = self.raw.store().conf_state().clone();
         let since = self.ticks.saturating_sub(2 * self.config.election_ticks.1 as u64);
@@ -68,25 +67,26 @@ impl<M: Machine> Member<M> {
         Group { voters, learners, silent }
     }
 
-    /// Whether somebody was removed, and is listened to no more. One that this member has only not heard of yet may lead.
+    /// Returns whether `id` was removed and must be ignored. An unknown member is not ignored, because it may be the
+    /// leader.
     pub(super) fn has_gone(&self, id: u64) -> bool {
         let group = self.raw.store().conf_state();
         self.machine.has_left(id) && !group.voters.contains(&id) && !group.learners.contains(&id)
     }
 
-    /// Has the leader send a snapshot instead of entries, where this member does not know for which group they are.
+    /// Requests a snapshot instead of entries while this member has no configuration.
     pub(super) fn ask_for_group(&mut self, message: &Message) {
         let is_from_leader = matches!(message.get_msg_type(), MessageType::MsgAppend | MessageType::MsgHeartbeat);
-        // One that has come and is not installed yet says it.
+        // A received snapshot that is not installed yet also provides the configuration.
         let knows = !self.raw.store().conf_state().voters.is_empty() || self.raw.raft.snap().is_some();
         if is_from_leader && !knows {
-            // Any that there is: `Raft::request_snapshot` wants a log to begin with.
+            // Accept any snapshot. `Raft::request_snapshot` requires a non-empty log.
             self.raw.raft.pending_request_snapshot = 1;
         }
     }
 
-    /// Takes note that somebody who asked for a snapshot has one: raft goes on sending it where the answer comes before the
-    /// news that the snapshot was sent, and never sends what follows.
+    /// Clears a follower's snapshot request once it acknowledges. If the response arrives before the transfer is
+    /// reported complete, raft-rs would otherwise resend the snapshot forever.
     pub(super) fn note_group_known(&mut self, message: &Message) {
         if message.get_msg_type() == MessageType::MsgAppendResponse
             && !message.reject
@@ -96,8 +96,8 @@ impl<M: Machine> Member<M> {
         }
     }
 
-    /// Whether the others can go on without this one, by those of them that were heard of since it was asked first. Who has
-    /// fallen silent a moment ago counts as there otherwise, and with him the majority would be gone.
+    /// Returns whether a quorum without `id` has responded since the removal was first considered. Otherwise a voter
+    /// that has just failed would be counted, and the removal could lose the quorum.
     fn can_spare_now(&mut self, id: u64, group: Group) -> bool {
         let asked = self.parting.filter(|(it, since)| *it == id && self.ticks - since <= HEARD_WITHIN_TICKS);
         let (_, since) = *self.parting.insert(asked.unwrap_or((id, self.ticks)));
@@ -106,7 +106,7 @@ impl<M: Machine> Member<M> {
         Group { silent, ..group }.can_spare(id)
     }
 
-    /// As long as this member leads: makes the group what the machine wants.
+    /// On the leader, proposes the next membership change.
     pub(super) fn reconfigure(&mut self) {
         if !self.leads() || !self.raw.raft.commit_to_current_term() || self.raw.raft.has_pending_conf() {
             return;
@@ -133,7 +133,7 @@ impl<M: Machine> Member<M> {
         let mut change = ConfChange::default();
         change.set_change_type(kind);
         change.node_id = id;
-        // What is not taken now is proposed again with the next tick.
+        // A rejected change is proposed again on the next tick.
         let _ = self.raw.propose_conf_change(Vec::new(), change);
     }
 }
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn members_come_by_listening_and_go_one_by_one() {
+    fn adds_learners_first_and_removes_one_at_a_time() {
         let next = |voters: &[u64], learners: &[u64], wanted: &[u64], close: &[u64]| {
             group(voters, learners, &[]).next_change(wanted, |it| close.contains(&it))
         };
@@ -156,16 +156,16 @@ mod tests {
         assert_eq!(next(&[1], &[], &[1, 2, 3], &[]), Some((AddLearnerNode, 2)));
         assert_eq!(next(&[1], &[2], &[1, 2, 3], &[]), Some((AddLearnerNode, 3)));
         assert_eq!(next(&[1], &[2, 3], &[1, 2, 3], &[3]), Some((AddNode, 3)));
-        assert_eq!(next(&[1, 3], &[2], &[1, 2, 3], &[]), None, "it is waited for");
-        // One takes another's place: it is there first.
+        assert_eq!(next(&[1, 3], &[2], &[1, 2, 3], &[]), None, "waits for the learner");
+        // A replacement is added before the old member is removed.
         assert_eq!(next(&[1, 2, 3], &[], &[1, 2, 4], &[]), Some((AddLearnerNode, 4)));
         assert_eq!(next(&[1, 2, 3], &[4], &[1, 2, 4], &[]), None);
         assert_eq!(next(&[1, 2, 3, 4], &[], &[1, 2, 4], &[]), Some((RemoveNode, 3)));
-        assert_eq!(next(&[1, 2], &[3], &[1, 2], &[]), Some((RemoveNode, 3)), "who never came goes too");
+        assert_eq!(next(&[1, 2], &[3], &[1, 2], &[]), Some((RemoveNode, 3)), "a learner that never joined is removed too");
     }
 
     #[test]
-    fn nobody_goes_without_whom_the_others_have_no_majority() {
+    fn never_removes_member_needed_for_quorum() {
         for (voters, silent, id, expect) in [
             (&[1, 2, 3][..], &[][..], 3, true),
             (&[1, 2, 3], &[3], 3, true),
@@ -179,7 +179,7 @@ mod tests {
             let wanted: Vec<u64> = voters.iter().copied().filter(|it| *it != id).collect();
             assert_eq!(group.next_change(&wanted, |_| true), expect.then_some((RemoveNode, id)));
         }
-        // Who comes and is not there is not waited for.
+        // An unresponsive learner does not delay the removal.
         let group = group(&[1, 2, 3], &[4], &[3, 4]);
         assert_eq!(group.next_change(&[1, 2, 4], |_| false), Some((RemoveNode, 3)));
     }

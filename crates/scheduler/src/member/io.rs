@@ -1,4 +1,4 @@
-//! What goes into a member and what comes out.
+//! A member's inputs and outputs.
 
 use raft::eraftpb::Message;
 
@@ -6,119 +6,119 @@ use super::{Chore, Reading};
 use crate::log::{Frame, SnapshotFile};
 use crate::machine::{Machine, Payload};
 
-/// Names a question, so that its answer finds the one who asked. Chosen by the caller, never used twice.
+/// Matches a result to its request. Chosen by the caller and never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
-/// What can happen to a member.
+/// An input to a member.
 #[derive(Debug)]
 pub enum Input {
-    /// One tick of time has passed; [`Config`](super::Config) says how many make an election.
+    /// One tick has passed. [`Config`](super::Config) sets the timeouts in ticks.
     Tick,
-    /// Another member sent this. It must be known that it did.
+    /// A message from a peer. The caller must have authenticated the sender.
     Peer(Message),
-    /// This member says what its clocks show.
+    /// A peer's clock reading.
     Clock(u64, Reading),
-    /// Somebody asks for a change. Answered once, in [`Output::answers`].
+    /// A command. Gets exactly one result in [`Output::answers`].
     Submit(Ticket, Payload),
-    /// Somebody asks to read what is true now. Answered once, in [`Output::reads`].
+    /// A linearizable read. Gets exactly one result in [`Output::reads`].
     Read(Ticket),
-    /// Stand for election without waiting.
+    /// Starts an election immediately.
     Campaign,
-    /// Hand leadership over to this member.
+    /// Transfers leadership to the given member.
     Transfer(u64),
-    /// Hand leadership over to whoever is best prepared, if this member leads.
+    /// If this member is the leader, transfers leadership to the most up-to-date voter.
     StepDown,
-    /// Nothing sent to this member arrives at the moment.
+    /// The given peer is currently unreachable.
     Unreachable(u64),
-    /// This member's connection ended: it is probably gone. A hint, which may be wrong.
+    /// The given peer's connection closed, which suggests that it is down.
     Closed(u64),
-    /// The snapshot sent to this member arrived, or did not.
+    /// Whether the snapshot for the given peer was delivered.
     SnapshotSent(u64, bool),
-    /// A [`Chore`] is done; absent when it failed.
+    /// A [`Chore`] has finished. `None` if it failed.
     Snapshotted(Option<SnapshotFile>),
 }
 
-/// What to do first, in this order.
+/// The I/O to perform before applying, in field order.
 #[derive(Debug, Default)]
 pub struct Ready {
-    /// To be given to [`Member::persisted`](super::Member::persisted).
+    /// Pass this to [`Member::persisted`](super::Member::persisted).
     pub number: u64,
-    /// May be sent at once, before anything is written.
+    /// Messages that can be sent before anything is written.
     pub send: Vec<Message>,
-    /// A snapshot from the leader, to be made durable before the frame.
+    /// A snapshot from the leader. Must be durable before the frame.
     pub install: Option<SnapshotFile>,
-    /// To be made durable. Empty frames cost nothing.
+    /// The frame to persist. An empty frame needs no write.
     pub frame: Frame,
 }
 
-/// Who asked, and what came of it.
+/// A command's ticket and result.
 pub type Answered<M> = (Ticket, Result<Answer<<M as Machine>::Reply>, Refused>);
 
-/// What to do after that.
+/// The results of applying committed entries.
 pub struct Output<M: Machine> {
-    /// Who gets which answer.
+    /// Command results.
     pub answers: Vec<Answered<M>>,
-    /// Who may read the view now, or never.
+    /// Reads that can now use the view, or have failed.
     pub reads: Vec<(Ticket, Result<(), Refused>)>,
-    /// What happened, each with the index of its entry.
+    /// Events with their log indexes.
     pub events: Vec<(u64, M::Event)>,
-    /// The log is replaced up to this index: what happened before is not told.
+    /// A snapshot replaced the log up to this index, so earlier events are skipped.
     pub replaced: Option<u64>,
-    /// The state, where it changed and somebody may look.
+    /// The new view, if one is published.
     pub view: Option<M::View>,
-    /// Who leads, where that changed.
+    /// The leadership status, if it changed.
     pub status: Option<Status>,
-    /// A snapshot to be made and written on another thread.
+    /// A snapshot to encode and write on another thread.
     pub chore: Option<Chore<M>>,
-    /// The state right after the entry of this index, to be compared with that of others.
+    /// An index and the state right after it, for comparison with other members.
     pub compared: Option<(u64, M::View)>,
-    /// The durable log may forget everything up to this index.
+    /// The log can be compacted up to this index.
     pub compact: Option<u64>,
-    /// Entries applied.
+    /// The number of entries applied.
     pub n_applied: u64,
 }
 
-/// The answer to a command that was applied.
+/// The result of an applied command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Answer<R> {
-    /// The index of its entry.
+    /// The command's log index.
     pub index: u64,
-    /// What the machine says.
+    /// The state machine's reply.
     pub reply: R,
 }
 
-/// Why a question is not answered.
+/// Why a command or read failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
-    /// Nothing was changed; to ask again is safe.
+    /// There is no leader. Nothing was changed, so a retry is safe.
     #[error("no leader")]
     NoLeader,
-    /// It may have been done, or may still be.
+    /// The command may have been applied, or may still be.
     #[error("the outcome is unknown")]
     Unknown,
-    /// The disk of this member is full. Nothing was changed.
+    /// This member's disk is full. Nothing was changed.
     #[error("the disk is full")]
     DiskFull,
-    /// Too many are waiting already. Nothing was changed.
+    /// Too many requests are waiting. Nothing was changed.
     #[error("overloaded")]
     Overloaded,
-    /// Longer than [`Config::payload_bytes_max`](super::Config::payload_bytes_max). Nothing was changed.
+    /// The command exceeds [`Config::payload_bytes_max`](super::Config::payload_bytes_max). Nothing was changed.
     #[error("the command is too large")]
     TooLarge,
 }
 
-/// Who leads, as this member sees it.
+/// Leadership as this member sees it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Status {
-    /// Whether this member leads and has applied everything that earlier leaders committed.
+    /// Whether this member is the leader and has applied everything that earlier leaders committed.
     pub leading: bool,
-    /// The term.
+    /// The current term.
     pub term: u64,
     /// The leader, if known.
     pub leader: Option<u64>,
-    /// Where this member leads: who did before, and for how many ticks nothing had come from it by then. Absent where it was
-    /// not heard of regularly before that: its silence says little then.
+    /// On the leader: the previous leader, and how many ticks it had been unresponsive at the election. `None` if
+    /// contact was already irregular, since the silence then means little.
     pub before: Option<(u64, u64)>,
 }
 

@@ -1,11 +1,11 @@
-//! raft's log lines, on to `tracing`.
+//! Forwards raft-rs log output to `tracing`.
 
 use std::fmt::{Arguments, Write as _};
 
 use slog::{Drain, KV as _, Level, Logger, Never, OwnedKVList, Record, Serializer, o};
 
-/// Returns the logger that raft is given. One level below what raft says: a member's own lines tell an operator of
-/// elections, raft's tell a developer why.
+/// Returns the logger for raft-rs. Info and debug lines are lowered by one level, because they only help developers.
+/// The member logs elections for operators itself.
 pub(super) fn logger() -> Logger {
     Logger::root(ToTracing, o!())
 }
@@ -27,10 +27,10 @@ impl Drain for ToTracing {
     }
 }
 
-/// Returns message and values. Only called for lines that somebody reads.
+/// Formats a message and its fields. Only called for enabled levels.
 fn line(record: &Record<'_>) -> String {
     let mut line = Line(record.msg().to_string());
-    // Cannot fail: a string takes everything.
+    // Writing to a string cannot fail.
     let _ = record.kv().serialize(record, &mut line);
     line.0
 }

@@ -1,13 +1,13 @@
-//! Commands on their way into the log, from asked to answered.
+//! Tracks commands from submission to result.
 //!
 //! ```text
-//! waiting ──flush──▶ pending (term T) ──applied──▶ answered
+//! waiting ──flush──▶ pending (term T) ──applied──▶ done
 //!    ▲                  │
 //!    └── an entry of a later term was applied: this one never will be
 //! ```
-//! A pending command belongs to exactly one term: the leader of another term refuses it. Terms never decrease along
-//! the log, so the first applied entry of a later term proves that what has not been applied is lost, and it can be
-//! proposed again without being done twice.
+//! A pending command belongs to exactly one term, and leaders of other terms reject it. Terms never decrease along the
+//! log. Once an entry of a later term is applied, any command still pending is lost and can be proposed again without
+//! being applied twice.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -17,16 +17,16 @@ use raft::eraftpb::{Entry, Message, MessageType};
 use super::{Refused, Ticket};
 use crate::machine::{Payload, Stamp};
 
-/// While so many commands or more are under way, others wait until they are as many.
+/// With at least this many commands in flight, new ones are batched until there are as many waiting.
 const GATHER_MIN: usize = 8;
 
-/// All commands asked of this member and not answered yet.
+/// The commands submitted to this member that have no result yet.
 #[derive(Default)]
 pub(super) struct Proposals {
     waiting: VecDeque<Waiting>,
     pending: BTreeMap<u64, Pending>,
     next_request: u64,
-    /// To be answered.
+    /// Failures to report.
     refused: Vec<(Ticket, Refused)>,
 }
 
@@ -34,7 +34,7 @@ struct Waiting {
     ticket: Ticket,
     payload: Payload,
     deadline: u64,
-    /// The only term in which it may be proposed, for commands that are bound to one.
+    /// The only term in which it may be proposed, if it is bound to one.
     bound: Option<u64>,
 }
 
@@ -44,20 +44,20 @@ struct Pending {
     deadline: u64,
     /// The tick of the last attempt.
     sent_at: u64,
-    /// For another attempt.
+    /// Kept for resending.
     data: Bytes,
-    /// It may be proposed in no other term.
+    /// Whether it is bound to `term`.
     bound: bool,
 }
 
-/// Who asked for an entry: what stands in its context.
+/// Identifies an entry's submitter. Stored in the entry's context.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Origin {
-    /// The member that was asked.
+    /// The member that received the command.
     pub(super) member: u64,
-    /// Counts the starts of that member, or tells them apart otherwise.
+    /// Distinguishes that member's restarts.
     pub(super) incarnation: u64,
-    /// Counts the proposals of that start.
+    /// Sequence number within the incarnation.
     pub(super) request: u64,
     /// The only term in which it may enter the log.
     pub(super) term: u64,
@@ -91,19 +91,19 @@ impl Proposals {
         self.waiting.len() + self.pending.len()
     }
 
-    /// Takes a command in, in `term`.
+    /// Queues a command submitted in `term`.
     pub(super) fn push(&mut self, ticket: Ticket, payload: Payload, deadline: u64, term: u64) {
         let bound = payload.is_bound().then_some(term);
         self.waiting.push_back(Waiting { ticket, payload, deadline, bound });
     }
 
-    /// Returns whom to answer that his command was not done, or may not have been.
+    /// Takes the commands that failed or whose outcome is unknown.
     pub(super) fn take_refused(&mut self) -> Vec<(Ticket, Refused)> {
         std::mem::take(&mut self.refused)
     }
 
-    /// Takes waiting commands as entries for the leader of `origin.term`: at most `bytes_max`, unless one alone has more.
-    /// The request number in `origin` does not matter. They are pending then; [`give_back`](Self::give_back) undoes that.
+    /// Marks waiting commands as pending and returns them as entries for the leader of `origin.term`. Takes at least
+    /// one and otherwise at most `bytes_max`. `origin.request` is ignored. [`give_back`](Self::give_back) undoes this.
     pub(super) fn take_batch(&mut self, mut origin: Origin, stamp: Stamp, tick: u64, bytes_max: usize) -> Vec<Entry> {
         let mut entries = Vec::new();
         let mut bytes = 0;
@@ -112,7 +112,7 @@ impl Proposals {
             if bytes > bytes_max && !entries.is_empty() {
                 break;
             }
-            let next = self.waiting.pop_front().expect("there is a front");
+            let next = self.waiting.pop_front().expect("the queue is not empty");
             if next.bound.is_some_and(|it| it != origin.term) {
                 self.refused.push((next.ticket, Refused::NoLeader));
                 continue;
@@ -134,16 +134,16 @@ impl Proposals {
         entries
     }
 
-    /// Undoes [`take_batch`](Self::take_batch) for the last `n` commands, which raft did not take.
+    /// Undoes [`take_batch`](Self::take_batch) for the last `n` commands, which Raft rejected.
     pub(super) fn give_back(&mut self, n: usize) {
         for _ in 0..n {
-            let (_, pending) = self.pending.pop_last().expect("they are the last ones");
+            let (_, pending) = self.pending.pop_last().expect("they were just made pending");
             self.waiting.push_front(pending.again());
         }
     }
 
-    /// Returns again, at most `bytes_max` unless one alone has more, what was sent to the leader of `origin.term` at or before tick `until` and is
-    /// not applied yet: the message may be lost. The leader takes each only once.
+    /// Returns the pending commands of `origin.term` last sent at or before tick `until`, whose message may have been
+    /// lost. Takes at least one and otherwise at most `bytes_max`. The leader drops duplicates.
     pub(super) fn take_overdue(&mut self, origin: Origin, until: u64, tick: u64, bytes_max: usize) -> Vec<Entry> {
         let overdue = self.pending.iter_mut();
         let overdue = overdue.filter(|(_, it)| it.term == origin.term && it.sent_at <= until);
@@ -161,13 +161,12 @@ impl Proposals {
         entries.collect()
     }
 
-    /// Returns whom to answer when an entry of this member was applied.
+    /// Returns the ticket of a request that was applied.
     pub(super) fn applied(&mut self, request: u64) -> Option<Ticket> {
         self.pending.remove(&request).map(|it| it.ticket)
     }
 
-    /// An entry of `term` was applied: what was proposed in an earlier one and is still pending is lost, and waits
-    /// again.
+    /// Handles an applied entry of `term`: commands still pending from earlier terms are lost and are requeued.
     pub(super) fn term_applied(&mut self, term: u64) {
         // The oldest comes first and has the lowest term.
         if self.pending.first_key_value().is_none_or(|(_, it)| it.term >= term) {
@@ -185,13 +184,13 @@ impl Proposals {
         }
     }
 
-    /// A snapshot replaced the log: what is pending may or may not be contained.
+    /// Fails all pending commands, since an installed snapshot may or may not include them.
     pub(super) fn log_replaced(&mut self) -> Vec<(Ticket, Refused)> {
         let pending = std::mem::take(&mut self.pending);
         pending.into_values().map(|it| (it.ticket, Refused::Unknown)).collect()
     }
 
-    /// Gives up those whose time has passed.
+    /// Fails commands that have timed out.
     pub(super) fn expire(&mut self, now: u64) -> Vec<(Ticket, Refused)> {
         let mut expired = Vec::new();
         self.waiting.retain(|it| {
@@ -211,9 +210,8 @@ impl Proposals {
         expired
     }
 
-    /// Returns whether more commands should come together before the next batch: what a batch costs, from the sync to
-    /// the messages, costs a large one hardly more. Few are never held up, and none for longer than those under way
-    /// take.
+    /// Returns whether to wait for a larger batch, which costs little more than a small one in syncs and messages.
+    /// Light load is never delayed, and no command waits longer than those in flight take.
     pub(super) fn should_gather(&self) -> bool {
         self.pending.len() >= GATHER_MIN && self.waiting.len() < self.pending.len()
     }
@@ -231,14 +229,14 @@ impl Pending {
     fn again(self) -> Waiting {
         Waiting {
             ticket: self.ticket,
-            payload: Payload::received(&self.data).expect("it was an envelope before"),
+            payload: Payload::received(&self.data).expect("the envelope was valid when proposed"),
             deadline: self.deadline,
             bound: self.bound.then_some(self.term),
         }
     }
 }
 
-/// Returns the message that brings entries to the leader, which may be this member itself.
+/// Builds the proposal message for the leader, which may be this member.
 pub(super) fn message(from: u64, to: u64, entries: Vec<Entry>) -> Message {
     let mut message = Message::default();
     message.set_msg_type(MessageType::MsgPropose);
@@ -253,7 +251,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_command_that_got_lost_is_sent_again_and_those_behind_it_are() {
+    fn resends_oversized_command_and_those_after_it() {
         let origin = Origin { member: 1, incarnation: 1, request: 0, term: 1 };
         let mut proposals = Proposals::default();
         for length in [1_000, 40, 40] {
@@ -269,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn commands_gather_while_many_are_under_way() {
+    fn batches_commands_while_many_are_in_flight() {
         let origin = Origin { member: 1, incarnation: 1, request: 0, term: 1 };
         let mut proposals = Proposals::default();
         let ask = |proposals: &mut Proposals, n: usize| {
@@ -280,18 +278,18 @@ mod tests {
         ask(&mut proposals, GATHER_MIN - 1);
         proposals.take_batch(origin, Stamp::default(), 0, 1 << 20);
         ask(&mut proposals, 1);
-        assert!(!proposals.should_gather(), "few are not held up");
+        assert!(!proposals.should_gather(), "light load is not delayed");
         proposals.take_batch(origin, Stamp::default(), 0, 1 << 20);
         ask(&mut proposals, GATHER_MIN - 1);
         assert!(proposals.should_gather());
         ask(&mut proposals, 1);
-        assert!(!proposals.should_gather(), "as many as are under way");
+        assert!(!proposals.should_gather(), "as many are waiting as are in flight");
         proposals.take_batch(origin, Stamp::default(), 0, 1 << 20);
         ask(&mut proposals, 1);
         assert!(proposals.should_gather());
         for request in 1..=GATHER_MIN as u64 + 1 {
             proposals.applied(request);
         }
-        assert!(!proposals.should_gather(), "few are left under way");
+        assert!(!proposals.should_gather(), "few are still in flight");
     }
 }

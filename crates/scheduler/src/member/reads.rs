@@ -1,18 +1,18 @@
-//! Linearizable reads: many readers, one question to the quorum.
+//! Linearizable reads, batched into one quorum round.
 //!
-//! A round asks the leader for its commit index and waits until this member has applied that far. Readers that come
-//! while a round is under way wait for the next one: the index of a round only counts for those who asked before.
-//! raft drops questions in silence (no leader, no entry committed in its term yet), so a round is asked again.
+//! A round requests the leader's commit index and waits until this member has applied it. Readers that arrive during a
+//! round wait for the next one, because an index is only valid for earlier reads. Raft silently drops requests when
+//! there is no leader or no entry has been committed in its term, so rounds are retried.
 
 use super::{Refused, Ticket};
 
-/// All reads asked of this member and not answered yet.
+/// The reads submitted to this member that have no result yet.
 pub(super) struct Reads {
     waiting: Vec<Reader>,
     round: Option<Round>,
-    /// Answered by the leader; not applied far enough yet.
+    /// Readers that have a read index and are waiting for it to be applied.
     indexed: Vec<(u64, Vec<Reader>)>,
-    /// Different in every round of every start: raft takes equal questions for one.
+    /// Makes each round's context unique, because Raft merges identical requests.
     next_context: u64,
     member: u64,
     incarnation: u64,
@@ -38,7 +38,7 @@ impl Reads {
         self.waiting.push(Reader { ticket, deadline });
     }
 
-    /// Begins a round when somebody waits and none is under way. Returns the context to ask raft with.
+    /// Starts a round if readers are waiting and none is in progress. Returns its Raft context.
     pub(super) fn begin(&mut self, tick: u64) -> Option<Vec<u8>> {
         if self.round.is_some() || self.waiting.is_empty() {
             return None;
@@ -49,16 +49,16 @@ impl Reads {
         Some(self.context(self.next_context))
     }
 
-    /// Takes an answer of raft. Late ones, of rounds given up, are passed over.
+    /// Handles a read index from Raft. Ignores responses for abandoned rounds.
     pub(super) fn answered(&mut self, context: &[u8], index: u64) {
         let current = self.round.as_ref().map(|it| self.context(it.context));
         if current.as_deref() == Some(context) {
-            let round = self.round.take().expect("just seen");
+            let round = self.round.take().expect("checked above");
             self.indexed.push((index, round.readers));
         }
     }
 
-    /// Returns who may read now that `applied` is.
+    /// Returns the readers whose index has been applied.
     pub(super) fn satisfied(&mut self, applied: u64) -> Vec<Ticket> {
         if self.indexed.is_empty() {
             return Vec::new();
@@ -74,7 +74,7 @@ impl Reads {
         tickets
     }
 
-    /// Gives up a round without an answer for `patience` ticks, so that the next `begin` asks again.
+    /// Abandons a round after `patience` ticks, so that the next `begin` retries it.
     pub(super) fn retry(&mut self, tick: u64, patience: u64) {
         if let Some(round) = self.round.take_if(|it| it.asked_at + patience <= tick) {
             let newer = std::mem::replace(&mut self.waiting, round.readers);
@@ -82,7 +82,7 @@ impl Reads {
         }
     }
 
-    /// Gives up readers whose time has passed.
+    /// Fails reads that have timed out.
     pub(super) fn expire(&mut self, now: u64) -> Vec<(Ticket, Refused)> {
         let mut expired = Vec::new();
         let mut keep = |it: &Reader| {

@@ -1,4 +1,4 @@
-//! When to snapshot, and what became of snapshots sent to others.
+//! Schedules snapshots and tracks transfers to followers.
 
 use std::collections::BTreeMap;
 
@@ -10,41 +10,42 @@ use super::tail::{Keep, Tail};
 use crate::log::{Mark, SnapshotFile};
 use crate::machine::Machine;
 
-/// Ticks for which a snapshot made for a member that is too far behind is kept for the next such member.
+/// How long a snapshot made for a lagging follower stays cached for others.
 const OFFERED_TICKS: u64 = 600;
 
-/// After a snapshot that could not be written, the next one is tried so many ticks later.
+/// Delay before retrying a failed snapshot write.
 const PAUSE_TICKS: u64 = 100;
 
-/// A snapshot to be made: encoding takes long, so it is done elsewhere.
+/// A snapshot job. Encoding is slow, so it runs on another thread.
 pub struct Chore<M: Machine> {
     view: M::View,
     file: SnapshotFile,
 }
 
 impl<M: Machine> Chore<M> {
-    /// Encodes the state. The file is to be written, then given to the member as
-    /// [`Input::Snapshotted`](super::Input::Snapshotted). `next_frame` is the log's next number when the chore began.
+    /// Encodes the state. Write the result, then pass it to the member as
+    /// [`Input::Snapshotted`](super::Input::Snapshotted). `next_frame` is the log's next frame number when the job
+    /// started.
     pub fn run(self, next_frame: u64) -> SnapshotFile {
         SnapshotFile { data: M::save(&self.view).into(), next_frame, ..self.file }
     }
 }
 
-/// The member's snapshots, its own and those under way to others.
+/// The state of local snapshots and outgoing transfers.
 pub(super) struct Snapshots {
-    /// The newest one that is durable, and its length.
+    /// Position of the newest durable snapshot.
     newest: Mark,
     newest_bytes: usize,
-    /// Bytes of the entries applied since the last one was begun.
+    /// Bytes of entries applied since the last snapshot started.
     bytes_since: usize,
     in_progress: bool,
-    /// Not to be tried before this tick.
+    /// The earliest tick for the next attempt.
     pause_until: u64,
-    /// Somebody is too far behind for the log.
+    /// A follower needs a snapshot.
     wanted: bool,
-    /// Until when it is kept at hand, in ticks.
+    /// The tick at which the cached snapshot is dropped.
     offered_until: u64,
-    /// To whom one is under way, and since which tick.
+    /// The start tick of each transfer in progress, by peer.
     sending: BTreeMap<u64, u64>,
 }
 
@@ -68,15 +69,15 @@ impl Snapshots {
             return false;
         }
         let n_new = applied.index - self.newest.index;
-        // A state is not written again before twice as much was written to the log, or writing it would be much of what
-        // there is to do; but the time a restart takes to apply what is behind it stays bounded.
+        // Wait until the log has grown by twice the snapshot's size so that snapshots do not dominate I/O, but keep the
+        // replay time at startup bounded.
         let worth_it = self.bytes_since >= self.newest_bytes * 2 || n_new / 10 >= config.snapshot_entries;
         self.wanted
             || (n_new >= config.snapshot_entries && worth_it)
             || self.bytes_since >= config.snapshot_bytes.max(self.newest_bytes / 4)
     }
 
-    /// Takes note of an entry that was applied.
+    /// Counts an applied entry.
     pub(super) fn applied(&mut self, bytes: usize) {
         self.bytes_since += bytes;
     }
@@ -95,7 +96,7 @@ impl Snapshots {
         }
     }
 
-    /// Takes the result of a chore. Returns up to where the log is no longer needed.
+    /// Handles a finished job. Returns the index up to which the log can be compacted.
     pub(super) fn finished(
         &mut self,
         file: Option<SnapshotFile>,
@@ -107,7 +108,7 @@ impl Snapshots {
         if file.is_none() {
             self.pause_until = tick + PAUSE_TICKS;
         }
-        // One from the leader may have overtaken it.
+        // A snapshot from the leader may have superseded it.
         let file = file.filter(|it| it.mark.index >= self.newest.index)?;
         self.newest = file.mark;
         self.newest_bytes = file.data.len();
@@ -125,7 +126,7 @@ impl Snapshots {
         self.bytes_since = 0;
     }
 
-    /// Notes which messages carry a snapshot.
+    /// Records the snapshot transfers among `messages`.
     pub(super) fn sending(&mut self, messages: &[Message], tick: u64) {
         for message in messages {
             if message.get_msg_type() == MessageType::MsgSnapshot {
@@ -135,14 +136,14 @@ impl Snapshots {
         }
     }
 
-    /// Tells raft what became of one. Without that raft sends its receiver nothing more.
+    /// Reports a transfer's result. Until then, Raft sends that follower nothing.
     pub(super) fn sent(&mut self, raw: &mut RawNode<Tail>, peer: u64, arrived: bool) {
         if self.sending.remove(&peer).is_some() {
             raw.report_snapshot(peer, status(arrived));
         }
     }
 
-    /// Gives up on those without news, and drops one that nobody asked for lately.
+    /// Times out transfers and drops the cached snapshot once it expires.
     pub(super) fn tick(&mut self, raw: &mut RawNode<Tail>, tick: u64, patience: u64) {
         self.sending.retain(|peer, since| {
             let keep = *since + patience > tick;

@@ -1,4 +1,4 @@
-//! The log's tail in memory, as raft reads it.
+//! The in-memory tail of the log, which implements Raft's `Storage`.
 
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -9,31 +9,30 @@ use raft::{Error, GetEntriesContext, RaftState, Result, Storage, StorageError};
 use super::batch::entry_bytes;
 use crate::log::{Mark, Recovered};
 
-/// What stays in memory in front of a snapshot: both are upper limits.
+/// Limits on the entries kept in memory before a snapshot.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Keep {
     pub(super) entries: u64,
     pub(super) bytes: usize,
 }
 
-/// All entries behind the last compaction. What raft reads here has been handed to the disk, and for the most part
-/// synced: raft itself knows how far.
+/// All entries since the last compaction. They have been handed to the disk, and Raft tracks how many are synced.
 pub(super) struct Tail {
     hard_state: HardState,
     conf_state: ConfState,
     /// The entry before the first one.
     base: Mark,
     entries: VecDeque<Entry>,
-    /// What they take in messages together.
+    /// Total encoded size of the entries.
     bytes: usize,
-    /// The state that a member too far behind is sent.
+    /// The snapshot to send to lagging followers.
     snapshot: Option<Snapshot>,
-    /// Set when raft asked for a snapshot that is not at hand.
+    /// Set when Raft requested a snapshot that was not available.
     wanted: Cell<bool>,
 }
 
 impl Tail {
-    /// Starts from what the disk held. `voters` counts only when there is no snapshot that says who votes.
+    /// Creates the tail from the recovered log. `voters` is only used if there is no snapshot.
     pub(super) fn new(recovered: &mut Recovered, voters: &[u64]) -> Self {
         let snapshot = recovered.snapshot.as_ref();
         let entries: VecDeque<_> = std::mem::take(&mut recovered.entries).into();
@@ -72,7 +71,7 @@ impl Tail {
         &self.conf_state
     }
 
-    /// Replaces everything by a snapshot from the leader.
+    /// Replaces the log with a snapshot from the leader.
     pub(super) fn install(&mut self, mark: Mark, conf_state: ConfState) {
         self.base = mark;
         self.entries.clear();
@@ -82,7 +81,7 @@ impl Tail {
         self.snapshot = None;
     }
 
-    /// Forgets entries that the snapshot at `index` has, but for the last ones, of which so much is kept.
+    /// Drops the entries covered by the snapshot at `index`, except the most recent ones within `keep`.
     pub(super) fn compact(&mut self, index: u64, keep: Keep) {
         let behind: usize = self.entries.iter().rev().take_while(|it| it.index > index).map(entry_bytes).sum();
         while let Some(first) = self.entries.front().filter(|it| it.index <= index)
@@ -97,12 +96,12 @@ impl Tail {
         }
     }
 
-    /// Keeps a snapshot at hand for members that are too far behind, or drops it.
+    /// Sets or clears the cached snapshot for lagging followers.
     pub(super) fn offer(&mut self, snapshot: Option<Snapshot>) {
         self.snapshot = snapshot.filter(|it| it.get_metadata().index >= self.base.index);
     }
 
-    /// Returns whether raft asked for a snapshot in vain since the last call.
+    /// Returns whether Raft requested an unavailable snapshot since the last call.
     pub(super) fn take_wanted(&self) -> bool {
         self.wanted.take()
     }
@@ -138,7 +137,7 @@ impl Storage for Tail {
         }
         let max_size = max_size.into().unwrap_or(u64::MAX);
         let mut size = 0;
-        // Not `limit_size` afterwards: a member far behind would make this clone the whole tail for each message.
+        // Limit while iterating. With `limit_size`, each message to a lagging follower would clone the whole tail.
         let entries = self.entries.range(start..end).enumerate().take_while(|(n, it)| {
             size += entry_bytes(it) as u64;
             *n == 0 || size <= max_size
@@ -163,7 +162,7 @@ impl Storage for Tail {
     }
 
     fn snapshot(&self, request_index: u64, to: u64) -> Result<Snapshot> {
-        // One from before a member came says that it does not belong there: it would not take it.
+        // A follower rejects a snapshot from before it joined, since it is not in that membership.
         let has = |it: &Snapshot| {
             let group = it.get_metadata().get_conf_state();
             group.voters.contains(&to) || group.learners.contains(&to)
@@ -194,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_kept_in_front_of_a_snapshot_is_bounded_in_entries_and_in_bytes() {
+    fn compaction_limits_retained_entries_and_bytes() {
         for (keep, first) in
             [((10, usize::MAX), 71), ((0, 0), 81), ((100, 2_000), 61), ((10, 2_000), 71), ((5, 400), 77)]
         {
@@ -207,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn the_bytes_are_counted_through_whatever_happens_to_the_tail() {
+    fn tracks_size_across_truncate_compact_and_install() {
         let mut tail = tail(10, 100);
         tail.append(&entries(5..=6, 1_000));
         assert_eq!(tail.bytes, 4 * 100 + 2 * 1_000);

@@ -1,34 +1,35 @@
-//! How well a member is in touch with the others, which says what the silence of a node is worth to it when it leads.
+//! Tracks the quality of a member's contact with its peers. As the leader, it uses this to decide how much a node's
+//! missed heartbeats mean.
 //!
-//! A follower is in touch while it hears a leader, and a leader while it hears a quorum.
+//! A follower is in contact while it hears from a leader, and a leader while it hears from a quorum.
 
 use std::collections::BTreeMap;
 
 use cluster::Timestamp;
 use cluster::liveness::Lapses;
 
-/// A leader that was heard of regularly for so many ticks fell silent for a reason of its own.
+/// After this many ticks of regular contact, a leader's silence is attributed to the leader and not the network.
 const REGULAR_FOR_TICKS: u64 = 100;
 
-/// What a member has heard of the others, and when. Times are ticks: while it stands still it misses nobody.
+/// When each peer was last heard from. Times are in ticks, so a pause of this process does not count as lost contact.
 pub(super) struct Touch {
-    /// A longer silence is more than heartbeats leave.
+    /// The longest normal gap between heartbeats.
     gap_max: u64,
-    /// The last leader that was another one, until it follows this member.
+    /// The last leader other than this member, until it follows this member.
     led: Option<Led>,
-    /// When the last message of raft came from each.
+    /// The tick of each peer's last Raft message.
     heard: BTreeMap<u64, u64>,
     hears_enough: bool,
     lapses: Lapses,
 }
 
-/// A leader, as a follower hears of it.
+/// A follower's contact with a leader.
 #[derive(Clone, Copy)]
 struct Led {
     id: u64,
-    /// When it was last heard of.
+    /// The tick of the last message.
     at: u64,
-    /// When that was later than its heartbeats should come.
+    /// The tick of the last late message.
     late_at: u64,
 }
 
@@ -38,7 +39,7 @@ impl Touch {
         Self { gap_max, led: None, heard: BTreeMap::new(), hears_enough: false, lapses: Lapses::default() }
     }
 
-    /// Takes note of a message; `leader` is who leads as far as this member knows.
+    /// Records a message. `leader` is the currently known leader.
     pub(super) fn hear(&mut self, from: u64, leader: u64, ticks: u64) {
         self.heard.insert(from, ticks);
         if from == leader {
@@ -47,15 +48,15 @@ impl Touch {
         }
     }
 
-    /// A tick of a member that does not lead.
+    /// Handles a tick as a follower.
     pub(super) fn follow(&mut self, ticks: u64, now: Timestamp) {
         self.set(self.led.is_some_and(|it| ticks - it.at <= self.gap_max), now);
     }
 
-    /// A tick of the leader, which is one of the `voters`.
+    /// Handles a tick as the leader, which is one of `voters`.
     pub(super) fn lead(&mut self, voters: &[u64], ticks: u64, now: Timestamp) {
         let is_heard = |id: &u64| self.heard.get(id).is_some_and(|at| ticks - at <= self.gap_max);
-        // It was replaced for its silence, and is there: silence has misled once already.
+        // The previous leader was replaced for being unresponsive but is alive, so count a false alarm.
         if self.led.take_if(|it| is_heard(&it.id)).is_some_and(|it| ticks - it.at > self.gap_max) {
             self.lapses.note(now);
         }
@@ -69,7 +70,7 @@ impl Touch {
         }
     }
 
-    /// The last leader and for how many ticks it is silent, if it was heard of regularly until then.
+    /// Returns the last leader and its ticks of silence, if contact was regular until then.
     pub(super) fn fallen_silent(&self, ticks: u64) -> Option<(u64, u64)> {
         self.led.filter(|it| it.at - it.late_at >= REGULAR_FOR_TICKS).map(|it| (it.id, ticks - it.at))
     }
@@ -83,7 +84,7 @@ impl Touch {
 mod tests {
     use super::*;
 
-    /// The lapses of member 1 of three after some seconds, in each of which one leads and some are heard.
+    /// Returns the lapses of member 1 of three. Each element gives one second's leader and the peers heard from.
     fn n_lapses(seconds: &[(u64, &[u64])]) -> u32 {
         let mut touch = Touch::new(1);
         let mut now = Timestamp(0);
@@ -101,15 +102,15 @@ mod tests {
     }
 
     #[test]
-    fn the_loss_of_one_other_member_is_one_lapse_at_most() {
-        assert_eq!(n_lapses(&[(0, &[]), (1, &[2, 3])]), 0, "a start");
-        assert_eq!(n_lapses(&[(2, &[2]), (1, &[2, 3])]), 0, "the office is handed over");
+    fn losing_one_peer_is_at_most_one_lapse() {
+        assert_eq!(n_lapses(&[(0, &[]), (1, &[2, 3])]), 0, "startup");
+        assert_eq!(n_lapses(&[(2, &[2]), (1, &[2, 3])]), 0, "leadership transfer");
         assert_eq!(n_lapses(&[(2, &[2]), (2, &[]), (1, &[3])]), 1, "the leader is dead");
-        assert_eq!(n_lapses(&[(1, &[2, 3]), (1, &[3]), (1, &[2, 3]), (1, &[3])]), 0, "a follower comes and goes");
+        assert_eq!(n_lapses(&[(1, &[2, 3]), (1, &[3]), (1, &[2, 3]), (1, &[3])]), 0, "a flapping follower");
     }
 
     #[test]
-    fn a_bad_network_shows_to_followers_and_to_leaders() {
+    fn followers_and_leaders_detect_bad_network() {
         assert_eq!(n_lapses(&[(2, &[2]), (2, &[]), (2, &[2]), (2, &[]), (1, &[3])]), 2);
         assert_eq!(n_lapses(&[(1, &[2]), (1, &[]), (1, &[3]), (1, &[])]), 2);
         assert_eq!(n_lapses(&[(2, &[2]), (2, &[]), (1, &[2, 3])]), 2, "the leader only seemed dead");

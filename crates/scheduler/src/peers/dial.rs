@@ -1,8 +1,8 @@
-//! The sending side: one thread per peer, which dials, and dials again.
+//! The sending side: one thread per peer, which connects and reconnects.
 //!
-//! While nothing waits, whoever has something to send writes it into the socket himself, as far as that takes it at
-//! once: to wake a thread for it is most of what a short message costs. The rest, and all that comes before it is
-//! written, is the thread's to send. What was encrypted and not taken stays in the connection, and goes first.
+//! While the queue is empty, the sender writes directly to the socket without blocking, because waking a thread is most
+//! of the cost of a short message. The peer's thread sends any remainder and everything queued behind it. Encrypted but
+//! unsent bytes stay buffered in the connection and go first.
 
 use std::collections::VecDeque;
 use std::io;
@@ -23,37 +23,37 @@ use super::wire::{self, PART_BYTES};
 use super::{Dismissal, Hello, Inbox, News, Welcome};
 use crate::member::Reading;
 
-/// Messages that may wait for one peer. Beyond it they are dropped, and the member is told.
+/// Queue limit per peer. Further messages are dropped and the peer is reported unreachable.
 const QUEUED_MAX: usize = 4096;
-/// One write has about this many bytes at most.
+/// Approximate size limit for one write.
 const WRITE_BYTES: usize = 1 << 20;
-/// A peer that does not answer, or takes nothing, for so long is given up until the next attempt.
+/// Timeout for connecting, reading and writing.
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// A connection on which nothing is acknowledged for so long makes way for a new one. Where packets are lost TCP takes its
-/// own waiting for the length of the way, and comes to wait for up to a minute; a new connection knows nothing of that.
+/// Reconnect if nothing is acknowledged for this long. Under packet loss, TCP overestimates the round-trip time and
+/// backs off for up to a minute. A new connection resets that.
 const STALL_MAX: Duration = Duration::from_secs(1);
-/// The pause between two attempts to dial grows from the first to the second.
+/// Initial and maximum reconnect backoff.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 
-/// What the thread is given to send, and with it the connection, if the thread has not got it.
+/// Work for the peer's thread, with the connection if the thread does not hold it.
 struct Letter {
     stream: Option<Outgoing>,
     content: Content,
 }
 
-/// What a member gives to be sent.
+/// Data to send.
 enum Content {
     Messages(Vec<Message>),
-    /// The cluster's own time; the wall clock is read when it is written.
+    /// Cluster time. The wall clock is read when it is written.
     Moment(Moment),
-    /// The end of what the member has begun to write.
+    /// The remainder of a partial direct write.
     Rest(Vec<u8>),
 }
 
-/// The connection, while it is there and nothing waits to be sent: no letter is under way then.
+/// Holds the connection while it is open and the queue is empty.
 type Slot = Arc<Mutex<Option<Outgoing>>>;
 
-/// The way to one peer. Dropping it ends its thread.
+/// The send queue for one peer. Dropping it stops its thread.
 pub(super) struct Queue {
     peer: u64,
     letters: mpsc::Sender<Letter>,
@@ -81,26 +81,26 @@ impl Queue {
         thread::Builder::new()
             .name(format!("peer-{peer}"))
             .spawn(move || line.run())
-            .expect("the system lets us have threads");
+            .expect("failed to spawn a thread");
         Self { peer, letters, n_queued, slot, inbox }
     }
 
     pub(super) fn send(&self, messages: Vec<Message>) {
         if !self.post(Content::Messages(messages)) {
-            // From another thread: this one is the member's, and must not wait for itself.
+            // Report from another thread, because this is the member's own and could deadlock on its inbox.
             let (inbox, peer) = (Arc::clone(&self.inbox), self.peer);
             thread::spawn(move || inbox(News::Unreachable(peer)));
         }
     }
 
     pub(super) fn tell(&self, moment: Moment) {
-        // It is told again soon.
+        // Dropping it is fine, since it is sent periodically.
         self.post(Content::Moment(moment));
     }
 
-    /// Writes it, or gives it to the thread; returns false if too much waits there already.
+    /// Writes directly or queues for the thread. Returns false if the queue is full.
     fn post(&self, content: Content) -> bool {
-        // Held to the end: the thread puts the connection there only while no letter is under way.
+        // Hold the lock throughout: the thread only fills the slot while the queue is empty.
         let mut slot = lock(&self.slot);
         let left = match &mut *slot {
             Some(stream) => write_at_once(stream, content),
@@ -123,7 +123,7 @@ impl Content {
     }
 }
 
-/// Writes what the socket takes without waiting; returns what is left.
+/// Writes as much as possible without blocking and returns the remainder.
 fn write_at_once(stream: &mut Outgoing, content: Content) -> Option<Content> {
     let mut bytes = Vec::new();
     match content {
@@ -139,7 +139,7 @@ fn write_at_once(stream: &mut Outgoing, content: Content) -> Option<Content> {
         Content::Moment(moment) => put_clock(&mut bytes, moment),
         Content::Rest(rest) => bytes = rest,
     }
-    // Where this fails, the thread will find out too.
+    // The thread will hit the same error, if any.
     let (n_written, _) = stream.write_some(&bytes);
     bytes.drain(..n_written);
     (!bytes.is_empty() || stream.has_leftovers()).then_some(Content::Rest(bytes))
@@ -165,7 +165,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 struct Line {
     identity: Identity,
     hello: Hello,
-    /// Where it is looked for, one after the other.
+    /// Addresses to try, in order.
     addresses: Vec<String>,
     queue: Receiver<Letter>,
     n_queued: Arc<AtomicUsize>,
@@ -173,7 +173,7 @@ struct Line {
     inbox: Inbox,
 }
 
-/// The member this line belonged to is gone.
+/// The local member has shut down.
 struct Gone;
 
 impl Line {
@@ -200,7 +200,7 @@ impl Line {
             if !std::mem::replace(&mut failed_before, true) {
                 let peer = self.hello.to;
                 let error = self.identity.why(&error).unwrap_or_else(|| error.to_string());
-                tracing::warn!(peer, addresses = ?self.addresses, error, "cannot reach another member");
+                tracing::warn!(peer, addresses = ?self.addresses, error, "cannot reach another server");
             }
             (self.inbox)(News::Unreachable(self.hello.to));
             if self.discard(pause).is_err() {
@@ -211,7 +211,7 @@ impl Line {
     }
 
     fn dial(&self) -> io::Result<Outgoing> {
-        let mut last = io::Error::new(io::ErrorKind::NotFound, "the address has no host");
+        let mut last = io::Error::new(io::ErrorKind::NotFound, "the address did not resolve");
         for address in &self.addresses {
             let found = match address.to_socket_addrs() {
                 Ok(found) => found,
@@ -230,7 +230,7 @@ impl Line {
         Err(last)
     }
 
-    /// Says who this is, and hears whether that is welcome.
+    /// Sends the hello and waits for the peer to accept it.
     fn greet(&self, socket: TcpStream) -> io::Result<Outgoing> {
         socket.set_write_timeout(Some(TIMEOUT))?;
         socket.set_read_timeout(Some(TIMEOUT))?;
@@ -249,7 +249,7 @@ impl Line {
         })
     }
 
-    /// Sends until the connection breaks or the member goes.
+    /// Sends until the connection fails or the member shuts down.
     fn pump(&self, mut stream: Outgoing) -> io::Result<Gone> {
         let mut snapshot: Option<Bytes> = None;
         let mut backlog = Backlog::default();
@@ -271,7 +271,7 @@ impl Line {
                 wire::put_messages(&mut bytes, &mut backlog.messages);
             }
             if let Some(message) = backlog.snapshot.take() {
-                // It would begin anew on another connection, and nobody says when the last of it has arrived.
+                // Relax the stall timeout: a reconnect would restart the snapshot, and its arrival is not acknowledged.
                 let _ = stream.set_user_timeout(TIMEOUT);
                 snapshot = Some(wire::put_snapshot(&mut bytes, message));
             }
@@ -292,8 +292,8 @@ impl Line {
         }
     }
 
-    /// Waits for a letter; leaves the connection to the member meanwhile, who must not be held up by it. `None`: the
-    /// member is gone.
+    /// Waits for work, leaving the connection in non-blocking mode for direct writes. Returns `None` if the member has
+    /// shut down.
     fn wait(&self, stream: Outgoing) -> Option<io::Result<(Outgoing, Content)>> {
         let mut slot = lock(&self.slot);
         match self.queue.try_recv() {
@@ -307,11 +307,11 @@ impl Line {
         *slot = Some(stream);
         drop(slot);
         let Letter { stream, content } = self.queue.recv().ok()?;
-        let stream = stream.expect("the first letter brings the connection that was left");
+        let stream = stream.expect("the first queued item returns the connection");
         Some(stream.set_blocking(true).map(|()| (stream, content)))
     }
 
-    /// Takes from the queue until there is enough for a write; returns whether the member is gone.
+    /// Drains the queue until there is enough for one write. Returns whether the member has shut down.
     fn gather(&self, backlog: &mut Backlog) -> bool {
         while backlog.bytes() < WRITE_BYTES {
             match self.queue.try_recv() {
@@ -331,9 +331,9 @@ impl Line {
                 self.n_queued.fetch_sub(messages.len(), Ordering::Relaxed);
                 for message in messages {
                     if !wire::is_taken(&message) {
-                        // It would end the connection, and be sent again on the next one.
+                        // The peer would close the connection, and the message would be resent on the next one.
                         let (to, kind) = (message.to, message.get_msg_type());
-                        tracing::error!(to, ?kind, "a message is longer than another member takes, and is not sent");
+                        tracing::error!(to, ?kind, "dropped a Raft message that exceeds the size limit");
                     } else if wire::is_large(&message) {
                         backlog.snapshot = Some(message);
                     } else {
@@ -344,7 +344,7 @@ impl Line {
         }
     }
 
-    /// Drops what comes for a while: it will be outdated when the peer is back.
+    /// Discards messages for `pause`. They would be stale by the time the peer is back.
     fn discard(&self, pause: Duration) -> Result<(), Gone> {
         let until = Instant::now() + pause;
         loop {
@@ -363,13 +363,13 @@ impl Line {
     }
 }
 
-/// What was taken from the queue and is not written yet.
+/// Data that is dequeued but not yet written.
 #[derive(Default)]
 struct Backlog {
-    /// The end of what was begun: before all else.
+    /// The remainder of a partial write. Sent first.
     rest: Vec<u8>,
     messages: VecDeque<Message>,
-    /// The last one asked for: it replaces one that is under way.
+    /// The latest snapshot, which replaces any transfer in progress.
     snapshot: Option<Message>,
     moment: Option<Moment>,
 }
@@ -379,7 +379,7 @@ impl Backlog {
         self.rest.is_empty() && self.messages.is_empty() && self.moment.is_none() && self.snapshot.is_none()
     }
 
-    /// About how many bytes the messages have; more than a write's are not told apart.
+    /// Estimates the size of the messages. Stops counting at one write's worth.
     fn bytes(&self) -> usize {
         let mut bytes = 0;
         for message in &self.messages {

@@ -1,12 +1,12 @@
-//! The place in which connections wait until they have said who they are.
+//! Limits the connections that have not finished their handshake.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio_util::sync::CancellationToken;
 
-/// So many wait at once; beyond that the one that has waited longest is sent away. Whoever has business here says so
-/// in its first packet, so it is never that one, however many others come and say nothing. A clone is the same door.
+/// When more than `max` connections are waiting, the oldest is evicted. Legitimate clients identify themselves
+/// immediately, so idle connections cannot crowd them out. Clones share state.
 #[derive(Clone)]
 pub(crate) struct Door {
     max: usize,
@@ -19,7 +19,7 @@ struct Waiting {
     visitors: BTreeMap<u64, CancellationToken>,
 }
 
-/// One that waits; dropped when it waits no more.
+/// A place in the queue, released on drop.
 pub(crate) struct Visitor {
     number: u64,
     door: Door,
@@ -51,7 +51,7 @@ impl Door {
 }
 
 impl Visitor {
-    /// Returns what the visitor does, unless it is sent away before it is done.
+    /// Runs `does`, or returns `None` if this connection is evicted first.
     pub(crate) async fn unless_sent_away<T>(&self, does: impl Future<Output = T>) -> Option<T> {
         self.sent_away.run_until_cancelled(does).await
     }
@@ -70,13 +70,13 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_one_that_has_waited_longest_makes_room() {
+    async fn evicts_oldest_connection() {
         let door = Door::new(2);
         let (lazy, second) = (door.enter(), door.enter());
         assert_eq!(second.unless_sent_away(ready(2)).await, Some(2));
         drop(second);
         let third = door.enter();
-        assert_eq!(lazy.unless_sent_away(ready(1)).await, Some(1), "there is room");
+        assert_eq!(lazy.unless_sent_away(ready(1)).await, Some(1), "the queue is not over its limit");
         let fourth = door.enter();
         assert_eq!(lazy.unless_sent_away(pending::<()>()).await, None);
         assert_eq!(third.unless_sent_away(ready(3)).await, Some(3));

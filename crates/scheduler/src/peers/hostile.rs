@@ -1,4 +1,4 @@
-//! Bytes that nobody should send: whatever comes, a connection ends or goes on, and costs no more than it may.
+//! Tests that malformed input never causes a panic or unbounded memory use.
 
 use std::collections::VecDeque;
 
@@ -18,7 +18,7 @@ impl Rng {
     }
 }
 
-/// One frame of each kind, as members send them.
+/// Returns one valid frame of each kind.
 fn frames() -> Vec<Vec<u8>> {
     let entry = Entry { index: 7, term: 3, data: vec![1; 30].into(), ..Entry::default() };
     let append =
@@ -34,7 +34,7 @@ fn frames() -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn no_bytes_end_a_process_or_take_more_memory_than_they_are() {
+fn mutated_frames_never_panic_or_overallocate() {
     let mut rng = Rng(0x9E37_79B9_7F4A_7C15);
     for _ in 0..3_000 {
         let mut bytes: Vec<u8> = (0..6).flat_map(|_| frames()[rng.below(4)].clone()).collect();
@@ -68,16 +68,16 @@ fn content(frame: &[u8]) -> &[u8] {
 }
 
 #[test]
-fn a_snapshot_has_an_end() {
+fn rejects_invalid_snapshot_frames() {
     let mut head = Vec::new();
     let mut snapshot = Message { msg_type: MessageType::MsgSnapshot, ..Message::default() };
     snapshot.mut_snapshot().data = vec![0; 10].into();
     wire::put_snapshot(&mut head, snapshot.clone());
-    // More than any snapshot has.
+    // The declared length exceeds the limit.
     let mut endless = content(&head).to_vec();
     endless[1..9].copy_from_slice(&u64::MAX.to_be_bytes());
     assert!(Assembly::default().take(&endless).is_err());
-    // More than was said, and nothing at all again and again.
+    // A part longer than declared, and an empty part, which could repeat forever.
     for part in [&[0; 11][..], &[]] {
         let mut assembly = Assembly::default();
         assembly.take(content(&head)).unwrap();
@@ -85,7 +85,7 @@ fn a_snapshot_has_an_end() {
         wire::put_part(&mut frame, part);
         assert!(assembly.take(content(&frame)).is_err());
     }
-    // Another message under the head of a snapshot.
+    // A snapshot header that wraps another message type.
     let mut other = Vec::new();
     snapshot.set_msg_type(MessageType::MsgAppend);
     wire::put_snapshot(&mut other, snapshot);
@@ -93,8 +93,8 @@ fn a_snapshot_has_an_end() {
 }
 
 #[test]
-fn many_empty_things_in_one_frame_are_refused() {
-    // Behind the kind, which is 0 too, four zeros are an empty message.
+fn rejects_too_many_empty_messages_or_entries() {
+    // After the kind byte, which is also 0, every four zeros are an empty message.
     let empty = vec![0; 1 + 4 * 5_000];
     assert!(Assembly::default().take(&empty).is_err());
     // Two bytes are an empty entry.
@@ -104,7 +104,7 @@ fn many_empty_things_in_one_frame_are_refused() {
 }
 
 #[test]
-fn what_is_queued_at_once_goes_in_frames_that_are_taken() {
+fn splits_backlog_into_valid_frames() {
     let entry = Entry { data: vec![1; 1 << 20].into(), ..Entry::default() };
     let message = Message { msg_type: MessageType::MsgAppend, entries: vec![entry].into(), ..Message::default() };
     let mut messages: VecDeque<_> = std::iter::repeat_n(message, 40).collect();

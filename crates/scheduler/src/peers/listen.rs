@@ -1,4 +1,4 @@
-//! The receiving side of the port that members and agents share.
+//! The listener for the RPC port, which servers and agents share.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufReader};
@@ -23,23 +23,23 @@ use super::wire::{self, Assembly, Came};
 use super::{Config, Dismissal, Hello, Inbox, News, PROTOCOL, Welcome, rights};
 use crate::member::Group;
 
-/// Who dials has so long to prove who it is, and to say what it wants.
+/// Timeout for the TLS handshake and the greeting.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
-/// A greeting is a few dozen bytes; who wants a certificate has some hundred to say.
+/// A greeting is a few dozen bytes, or a few hundred with a certificate request.
 const GREETING_BYTES_MAX: usize = 4096;
-/// A member tells its time every second. One that says nothing for so long, be it within a frame, is not there.
+/// Read timeout, also within a frame. A live peer sends its clock every second.
 const SILENCE_MAX: Duration = Duration::from_secs(15);
-/// Refusals of one kind, with other words each time, are logged once in this time.
+/// Rejections of the same kind with different details are logged at most once per this interval.
 const QUIET_FOR: Duration = Duration::from_secs(10);
-/// So many may be about to say it: as many as dial in one instant when a leader is replaced.
+/// Limit on pending handshakes, sized for the burst of reconnects after a leader change.
 const UNGREETED_MAX: usize = 1024;
 
-/// How the listener learns who belongs to the cluster at the moment: from the state, and from the group that raft has.
+/// Returns the current state and Raft membership, for authorization.
 pub type Look = Arc<dyn Fn() -> (Arc<State>, Group) + Send + Sync>;
 
-/// Takes connections and sorts them.
+/// Accepts connections and classifies them by their greeting.
 ///
-/// Cheap to clone; all clones share the same connections.
+/// Cheap to clone. Clones share state.
 #[derive(Clone)]
 pub struct Listener {
     pub(super) inner: Arc<Inner>,
@@ -50,152 +50,154 @@ pub(super) struct Inner {
     inbox: Inbox,
     look: Look,
     door: Door,
-    /// By peer, so that a new connection ends the old one, and all end with the member. The number tells an old
-    /// connection that there is a new one.
+    /// Open connections by peer, so that a new one closes the old one and shutdown closes all. The number lets an old
+    /// connection detect that it was replaced.
     open: Mutex<BTreeMap<u64, (u64, Visitor, TcpStream)>>,
-    /// By who has come: cancelled when it does not belong to the cluster any more.
+    /// A token per client identity, cancelled when the client is removed from the cluster.
     stays: Mutex<BTreeMap<Visitor, Arc<CancellationToken>>>,
     n_accepted: AtomicU64,
     n_refused: AtomicU64,
     last_refused: Mutex<Option<(Refusal, Instant)>>,
 }
 
-/// Who has come, by its certificate.
+/// A client's identity, taken from its certificate.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Visitor {
     role: Role,
-    /// As [`identity::Subject::since`].
+    /// See [`identity::Subject::since`].
     since: u64,
-    /// The authority that made it.
+    /// The issuing CA.
     maker: String,
 }
 
-/// What became of a connection.
+/// An accepted connection.
 #[derive(Debug)]
 pub enum Accepted {
-    /// Another member's, who says this of itself; its messages go to the inbox from now on.
+    /// A Raft peer, with its ID and advertised details. Its messages now go to the inbox.
     Peer(u64, Member),
-    /// An agent's, who spoke this version of the agents' protocol. To be served by the caller.
+    /// An agent session, which the caller must serve.
     Agent {
         /// The agent's [`model::protocol::PROTOCOL`].
         protocol: u32,
-        /// The identity in its certificate.
+        /// The agent's ID.
         agent: u64,
-        /// Another member passes on what it says.
+        /// Whether another server relays the connection.
         passed_on: bool,
-        /// The connection, behind the greeting.
+        /// The connection, positioned after the greeting.
         stream: Stream,
     },
-    /// An agent's, for the answer to one question. To be given to who asked.
+    /// An agent's connection for responding to one query.
     Stream {
-        /// Which question.
+        /// Identifies the query.
         ticket: u64,
-        /// Another member may have asked.
+        /// Whether the query may have come from another server.
         relay: bool,
-        /// The identity in its certificate.
+        /// The agent's ID.
         agent: u64,
-        /// The connection, behind the greeting.
+        /// The connection, positioned after the greeting.
         stream: Stream,
     },
-    /// Another member's, with requests of its clients. To be given to the API.
+    /// API requests forwarded by another server.
     Http {
-        /// Which one.
+        /// The forwarding server's ID.
         member: u64,
-        /// The connection, behind the greeting.
+        /// The connection, positioned after the greeting.
         stream: Stream,
     },
-    /// Somebody's who wants a certificate. To be answered by the caller.
+    /// A certificate request, which the caller must handle.
     Certify {
-        /// What it says.
+        /// The request.
         application: Application,
-        /// The connection, behind the greeting.
+        /// The connection, positioned after the greeting.
         stream: Stream,
     },
 }
 
-/// Why a connection was closed.
+/// Why a connection was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// No greeting that could be understood, or none in time.
-    #[error("it did not say who it is")]
+    /// The greeting was invalid or timed out.
+    #[error("no valid greeting was received")]
     NoGreeting,
-    /// A certificate that is not good.
+    /// The certificate is invalid.
     #[error("{reason}")]
     Certificate {
-        /// What is wrong with it.
+        /// The reason.
         reason: String,
     },
-    /// Somebody who may not say that.
-    #[error("{who} may not speak as {what}")]
+    /// The certificate does not allow the requested role.
+    #[error("{who} may not connect as {what}")]
     Forbidden {
-        /// Who, by its certificate.
+        /// The authenticated identity.
         who: String,
-        /// Whom it gives itself out for.
+        /// The claimed identity.
         what: String,
     },
-    /// A member of another version.
-    #[error("it speaks protocol {theirs}, this member {PROTOCOL}")]
+    /// The peer uses another protocol version.
+    #[error("the peer uses protocol version {theirs}, but this server uses {PROTOCOL}")]
     Protocol {
-        /// Theirs.
+        /// The peer's version.
         theirs: u32,
     },
-    /// A member of another cluster.
-    #[error("it belongs to cluster {theirs:?}")]
+    /// The peer belongs to another cluster.
+    #[error("the peer belongs to cluster {theirs:?}")]
     Cluster {
-        /// The name of theirs.
+        /// The peer's cluster name.
         theirs: String,
     },
-    /// It meant another member: the addresses in its configuration are mixed up.
-    #[error("member {from} looked for member {to} here")]
+    /// The peer has the wrong address configured for another server.
+    #[error("server {from} expected server {to} at this address")]
     Elsewhere {
-        /// Who dialled.
+        /// The peer's ID.
         from: u64,
-        /// Whom it meant.
+        /// The intended recipient.
         to: u64,
     },
-    /// One that is not among those who found the cluster.
-    #[error("member {from} is not among those who found this cluster: give all of them the same list of members")]
+    /// The peer is not one of the initial servers.
+    #[error("server {from} is not one of this cluster's initial servers: configure the same server list on all of \
+             them")]
     Unknown {
-        /// Who dialled.
+        /// The peer's ID.
         from: u64,
     },
-    /// One that began with others.
+    /// The peer was bootstrapped with different initial servers.
     #[error(
-        "member {from} began with the members {theirs:?}, and this one with {own:?}: give them the same list, and empty the data directory of the one that is wrong"
+        "server {from} was bootstrapped with servers {theirs:?}, but this server with {own:?}: configure the same \
+         list on both, and empty the data directory of the one that was wrong"
     )]
     Founders {
-        /// Who dialled.
+        /// The peer's ID.
         from: u64,
-        /// Theirs.
+        /// The peer's list.
         theirs: Vec<u64>,
-        /// This member's.
+        /// This server's list.
         own: Vec<u64>,
     },
-    /// One that comes for the first time: the others are about to be told.
-    #[error("member {from} is new: it is taken in as soon as the others know of it")]
+    /// The peer is new and is about to be added to the cluster.
+    #[error("server {from} is new: it will be admitted once the cluster has recorded it")]
     New {
-        /// Who dialled.
+        /// The peer's ID.
         from: u64,
-        /// What it says of itself.
+        /// The peer's addresses and disk ID.
         member: Member,
     },
-    /// An agent whose node was forgotten, or that was invited anew since it got its certificate.
+    /// The agent's node was removed, or it rejoined after this certificate was issued.
     #[error(
-        "the certificate of agent {agent:016x} was revoked: its node was forgotten, or it was invited anew. To have it \
-         back, on the machine of a member: `ekiden server invite agent --node-id {agent:016x}`, there what that prints, \
-         and start the agent again"
+        "the certificate of agent {agent:016x} was revoked because its node was removed or rejoined. To rejoin, run \
+         `ekiden server join-token agent --node-id {agent:016x}` on a server, run its output on the node, and \
+         restart the agent"
     )]
     Revoked {
-        /// Its identity.
+        /// The agent's ID.
         agent: u64,
     },
-    /// One that does not belong to the cluster any more, or that has no place in it.
+    /// The peer was removed from the cluster, or cannot be added.
     #[error(transparent)]
     Dismissed(#[from] Rejected),
 }
 
 impl Listener {
-    /// Returns a listener that gives the messages of other members to `inbox`.
+    /// Creates a listener that delivers peer messages to `inbox`.
     pub fn new(config: Config, inbox: Inbox, look: Look) -> Self {
         Self {
             inner: Arc::new(Inner {
@@ -212,13 +214,13 @@ impl Listener {
         }
     }
 
-    /// Finds out who dialled.
+    /// Authenticates and classifies a connection.
     ///
     /// # Errors
-    /// [`Refusal`]: the connection is closed. The same one twice in a row is logged once.
+    /// On a [`Refusal`], the connection is closed. Consecutive identical rejections are logged once.
     pub async fn accept(&self, stream: tokio::net::TcpStream) -> Result<Accepted, Refusal> {
         let from = stream.peer_addr().ok();
-        // One that is closed already is noticed by whoever reads.
+        // If the socket is already closed, the next read fails.
         let _ = identity::hasten(&stream);
         let visitor = self.inner.door.enter();
         let greeted = tokio::time::timeout(GREETING_TIMEOUT, self.inner.greeted(stream));
@@ -236,20 +238,20 @@ impl Listener {
                 it != refusal && (discriminant(it) != discriminant(refusal) || at.elapsed() > QUIET_FOR)
             });
             if is_new {
-                tracing::warn!(?from, %refusal, "refused a connection");
+                tracing::warn!(?from, %refusal, "rejected a connection");
                 *last = Some((refusal.clone(), Instant::now()));
             }
         }
         accepted
     }
 
-    /// Lets somebody in who may say what it says.
+    /// Authorizes a greeting.
     async fn admit(&self, greeting: Greeting<Hello, Application>, mut stream: Stream) -> Result<Accepted, Refusal> {
         let shown = stream.subject();
         if let Some(shown) = shown.as_ref().filter(|_| !matches!(greeting, Greeting::Peer(_)))
             && let Err(refusal) = rights::is_there(&(self.inner.look)(), shown.role, shown.since)
         {
-            // Whoever is told shall not keep a place in the queue.
+            // Respond in the background so that a rejected client does not hold a place in the queue.
             tokio::spawn(turn_away(greeting, stream, refusal.to_string()));
             return Err(refusal);
         }
@@ -279,18 +281,18 @@ impl Listener {
         }
     }
 
-    /// Returns how many connections were refused.
+    /// Returns the number of rejected connections.
     pub fn n_refused(&self) -> u64 {
         self.inner.n_refused.load(Ordering::Relaxed)
     }
 
-    /// Ends all connections.
+    /// Closes all connections.
     pub fn close(&self) {
         self.close_those(|_| true);
     }
 
-    /// Ends the connections of those who do not belong to the cluster any more, and of all whose certificate was made by an
-    /// authority that is not believed any more: who has got another one meanwhile dials again.
+    /// Closes the connections of removed clients and of those whose CA is no longer trusted. Clients with a new
+    /// certificate reconnect.
     pub fn close_removed(&self) {
         let (now, given_up) = ((self.inner.look)(), self.inner.config.identity.given_up());
         self.close_those(|it| rights::is_there(&now, it.role, it.since).is_err() || given_up.contains(&it.maker));
@@ -302,11 +304,11 @@ impl Listener {
         }
         let mut stays = lock(&self.inner.stays);
         stays.extract_if(.., |it, _| ends(it)).for_each(|it| it.1.cancel());
-        // Who has hung up has nothing left that could end.
+        // Drop the tokens of clients that have disconnected.
         stays.retain(|_, it| Arc::strong_count(it) > 1);
     }
 
-    /// Returns what ends the connection of who was accepted, when that does not belong to the cluster any more.
+    /// Returns a token that is cancelled when the accepted client is removed from the cluster.
     pub fn stay_of(&self, accepted: &Result<Accepted, Refusal>) -> Arc<CancellationToken> {
         let stream = match accepted {
             Ok(
@@ -336,7 +338,7 @@ impl Listener {
                 (inner.inbox)(News::Met(peer, address));
             }
             let ended = inner.read(peer, stream);
-            tracing::debug!(peer, ?ended, "a member's connection ended");
+            tracing::debug!(peer, ?ended, "a peer connection closed");
             let mut open = lock(&inner.open);
             if open.get(&peer).is_some_and(|it| it.0 == number) {
                 open.remove(&peer);
@@ -349,14 +351,14 @@ impl Listener {
 }
 
 impl Refusal {
-    /// Whether it will be the same for ever: who hears it ends.
+    /// Returns whether the rejection is permanent, which makes the rejected server exit.
     fn is_for_good(&self) -> bool {
         matches!(self, Self::Dismissed(Rejected::FormerMember { .. } | Rejected::LostDisk { .. }))
     }
 }
 
 impl Inner {
-    /// Finds out who dialled, and hears what it wants.
+    /// Performs the TLS handshake and reads the greeting.
     async fn greeted(&self, stream: tokio::net::TcpStream) -> Result<(Greeting<Hello, Application>, Stream), Refusal> {
         let identity = &self.config.identity;
         let mut stream = identity.accept(stream).await.map_err(|error| match identity.why(&error) {
@@ -388,7 +390,7 @@ impl Inner {
             match assembly.take(&wire::read_frame(&mut from)?)? {
                 Came::Clock(reading) => (self.inbox)(News::Clock(peer, reading, Instant::now())),
                 Came::Messages(mut messages) => {
-                    // A member speaks for itself only.
+                    // Drop messages with a forged sender or the wrong recipient.
                     messages.retain(|it| it.from == peer && it.to == self.config.id);
                     if !messages.is_empty() {
                         (self.inbox)(News::Messages(messages));
@@ -399,7 +401,7 @@ impl Inner {
     }
 }
 
-/// Reads the first frame and not a byte more.
+/// Reads exactly the first frame.
 async fn greeting(stream: &mut Stream) -> Option<Greeting<Hello, Application>> {
     let length = stream.read_u32().await.ok()? as usize;
     if length > GREETING_BYTES_MAX {
@@ -415,7 +417,7 @@ fn visitor(stream: &Stream) -> Option<Visitor> {
     Some(Visitor { role: subject.role, since: subject.since, maker })
 }
 
-/// Tells an agent why nobody speaks with it, in the form that it waits for.
+/// Sends the rejection reason in the format that the client expects.
 async fn turn_away(greeting: Greeting<Hello, Application>, stream: Stream, reason: String) {
     let mut link = Link::new(stream);
     let told = async {
@@ -424,7 +426,7 @@ async fn turn_away(greeting: Greeting<Hello, Application>, stream: Stream, reaso
             Greeting::Certify(_) => link.send(&Answer::Err(reason)).await?,
             Greeting::Peer(_) | Greeting::Stream { .. } | Greeting::Http => return Ok(()),
         }
-        // What was said meanwhile is read, or the system would take the answer back.
+        // Drain the input. Closing with unread data would reset the connection and discard the response.
         loop {
             link.receive::<IgnoredAny>().await?;
         }
@@ -432,7 +434,7 @@ async fn turn_away(greeting: Greeting<Hello, Application>, stream: Stream, reaso
     let _: Result<Result<(), link::Error>, _> = tokio::time::timeout(GREETING_TIMEOUT, told).await;
 }
 
-/// Answers a member's greeting. It is a few bytes, which the socket always takes.
+/// Responds to a peer's hello. The response is small enough to always fit in the socket buffer.
 async fn tell(stream: &mut Stream, welcome: &Welcome) -> io::Result<()> {
     let mut bytes = Vec::new();
     wire::put_greeting(&mut bytes, &link::encode(welcome).map_err(io::Error::other)?);

@@ -1,4 +1,4 @@
-//! Everybody who can come to the port, and everything that can be said there.
+//! Tests every kind of client against every kind of greeting on the RPC port.
 
 use std::time::{Duration, SystemTime};
 
@@ -9,12 +9,12 @@ use link::{Greeting, Link};
 use super::tests::{AUTHORITY, config, hello, identity, inbox, look};
 use super::*;
 
-/// Dials without a certificate.
+/// Connects without a certificate.
 async fn nobody(address: &str) -> Stream {
     Guest::new(AUTHORITY.fingerprint()).unwrap().connect(address).await.unwrap()
 }
 
-/// Member 1 by another authority, or at another time; it believes the cluster's authority.
+/// Returns server 1 with a certificate from `authority` issued at `now`. It trusts the cluster's CA.
 fn member(authority: &Authority, now: SystemTime) -> Identity {
     let subject = Subject { cluster: "test".to_owned(), role: Role::Member(1), since: 0 };
     let papers = authority.papers(&subject, now).unwrap();
@@ -37,7 +37,7 @@ fn greetings() -> [Greeting<Hello, Application>; 9] {
     ]
 }
 
-/// As whom somebody is taken who says this.
+/// Describes how the listener classifies `greeting` from this client.
 async fn taken(dialler: Option<&Identity>, greeting: &Greeting<Hello, Application>) -> String {
     let listener = Listener::new(config(2, &[(1, String::new()), (3, String::new())]), inbox().0, look());
     let socket = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -48,7 +48,7 @@ async fn taken(dialler: Option<&Identity>, greeting: &Greeting<Hello, Applicatio
             None => nobody(&address).await,
         };
         let mut link = Link::new(stream);
-        // Who is refused may be hung up on before it has said anything.
+        // A rejected client may be disconnected before it sends anything.
         let _ = link.send(greeting).await;
         std::future::pending::<()>().await;
     };
@@ -68,7 +68,7 @@ async fn taken(dialler: Option<&Identity>, greeting: &Greeting<Hello, Applicatio
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_has_which_certificate_may_say_what() {
+async fn certificate_determines_allowed_greetings() {
     let now = SystemTime::now();
     let old = now - LIFETIME - Duration::from_hours(1);
     let foreign = Authority::found("test", now).unwrap();

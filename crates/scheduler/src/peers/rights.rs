@@ -1,12 +1,12 @@
-//! Who may say what: the certificate decides, and nothing that is said.
+//! Authorization on the RPC port. It is based on the client's certificate, never on what the client claims.
 //!
-//! | who dials | as a member | as an agent | for clients of the API | for a certificate |
+//! | Client | Raft | Agent session | API forwarding | Certificate requests |
 //! |---|---|---|---|---|
-//! | nobody known | no | no | no | the first one, with a join token or from a trusted network |
-//! | an agent | no | as itself | no | also the next one |
-//! | a member | as itself | for an agent that it passes on | for its own | also the next one, and the keys of secrets |
-//! | a member that was removed, or has lost its disk | no | no | no | no |
-//! | an agent whose certificate was revoked | no | no | no | the first one, with an invitation |
+//! | Unauthenticated | no | no | no | first certificate, with a join token or from a trusted network |
+//! | Agent | no | as itself | no | also renewal |
+//! | Server | as itself | for an agent that it relays | for its own clients | also renewal and secret keys |
+//! | Server that was removed or lost its disk | no | no | no | no |
+//! | Agent with a revoked certificate | no | no | no | first certificate, with a join token |
 
 use std::sync::Arc;
 
@@ -21,11 +21,12 @@ use crate::member::Group;
 pub(super) fn peer(shown: Option<&Subject>, from: u64) -> Result<(), Refusal> {
     match role(shown) {
         Some(Role::Member(id)) if id == from => Ok(()),
-        _ => Err(forbidden(shown, format!("member {from}"))),
+        _ => Err(forbidden(shown, format!("server {from}"))),
     }
 }
 
-/// Whether a member belongs to the cluster that says this of itself. Who was removed does as long as raft counts on it.
+/// Checks that the sender of `hello` belongs to the cluster. A removed server does until it leaves the Raft
+/// configuration.
 pub(super) fn belongs(now: &(Arc<State>, Group), founders: &[u64], hello: &Hello) -> Result<(), Refusal> {
     let (state, from) = (&now.0, hello.from);
     is_there(now, Role::Member(from), 0)?;
@@ -37,7 +38,7 @@ pub(super) fn belongs(now: &(Arc<State>, Group), founders: &[u64], hello: &Hello
         Some(it) if it.disk != 0 && it.disk != hello.member.disk => Err(Rejected::LostDisk { member: from }.into()),
         Some(_) => Ok(()),
         None if state.is_former_member(from) => Ok(()),
-        // Who came later knows nobody yet.
+        // A server that joined later knows no members yet.
         None if members.is_empty() && (founders.is_empty() || founders.contains(&from)) => Ok(()),
         None if members.is_empty() => Err(Refusal::Unknown { from }),
         None if members.len() >= MEMBERS_MAX => Err(Rejected::TooManyMembers.into()),
@@ -45,7 +46,8 @@ pub(super) fn belongs(now: &(Arc<State>, Group), founders: &[u64], hello: &Hello
     }
 }
 
-/// Refuses who has a good certificate, [`since`](Subject::since) then, and does not belong to the cluster any more.
+/// Rejects a client that has a valid certificate, issued at [`since`](Subject::since), but was removed from the
+/// cluster.
 pub(super) fn is_there((state, group): &(Arc<State>, Group), role: Role, since: u64) -> Result<(), Refusal> {
     match role {
         Role::Member(member) if state.is_former_member(member) && !group.has(member) => {
@@ -56,7 +58,7 @@ pub(super) fn is_there((state, group): &(Arc<State>, Group), role: Role, since: 
     }
 }
 
-/// For which agent somebody speaks.
+/// Returns the agent that the client may act for.
 pub(super) fn agent(shown: Option<&Subject>, passed_on: Option<u64>) -> Result<u64, Refusal> {
     match (role(shown), passed_on) {
         (Some(Role::Agent(number)), None) | (Some(Role::Member(_)), Some(number)) => Ok(number),
@@ -65,20 +67,20 @@ pub(super) fn agent(shown: Option<&Subject>, passed_on: Option<u64>) -> Result<u
     }
 }
 
-/// Which member somebody is who asks for clients of its own.
+/// Returns the ID of the server that is forwarding API requests.
 pub(super) fn http(shown: Option<&Subject>) -> Result<u64, Refusal> {
     match role(shown) {
         Some(Role::Member(id)) => Ok(id),
-        _ => Err(forbidden(shown, "a member with requests".to_owned())),
+        _ => Err(forbidden(shown, "a server forwarding API requests".to_owned())),
     }
 }
 
-/// Whether a client may request a certificate on these grounds. The certifier checks join tokens, and
+/// Checks whether a client may request a certificate on these grounds. The certificate issuer checks join tokens, and
 /// whether enrollment without one is allowed.
 pub(super) fn certify(shown: Option<&Subject>, application: &Application) -> Result<(), Refusal> {
     match application.claim {
-        Claim::Renewal if shown.is_none() => Err(forbidden(shown, "somebody with one".to_owned())),
-        Claim::Keys if !matches!(role(shown), Some(Role::Member(_))) => Err(forbidden(shown, "a member".to_owned())),
+        Claim::Renewal if shown.is_none() => Err(forbidden(shown, "a certificate holder".to_owned())),
+        Claim::Keys if !matches!(role(shown), Some(Role::Member(_))) => Err(forbidden(shown, "a server".to_owned())),
         Claim::Renewal | Claim::Invited { .. } | Claim::Keys | Claim::Tokenless(_) => Ok(()),
     }
 }
@@ -88,6 +90,6 @@ fn role(shown: Option<&Subject>) -> Option<Role> {
 }
 
 fn forbidden(shown: Option<&Subject>, what: String) -> Refusal {
-    let who = role(shown).map_or_else(|| "somebody without a certificate".to_owned(), |it| it.to_string());
+    let who = role(shown).map_or_else(|| "a client without a certificate".to_owned(), |it| it.to_string());
     Refusal::Forbidden { who, what }
 }

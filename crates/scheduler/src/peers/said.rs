@@ -1,4 +1,4 @@
-//! The wire between members as two functions: for tests whose members say anything.
+//! Exposes the peer wire format for tests that send arbitrary messages.
 
 use super::News;
 use super::wire::{self, Assembly, Came, PART_BYTES};
@@ -6,7 +6,7 @@ use raft::eraftpb::Message;
 use std::collections::VecDeque;
 use std::time::Instant;
 
-/// What is heard of the bytes that this member sent, up to the first frame that nobody takes.
+/// Decodes bytes from peer `from`, stopping at the first invalid frame.
 pub fn heard(from: u64, mut bytes: &[u8]) -> Vec<News> {
     let (mut assembly, mut news) = (Assembly::default(), Vec::new());
     while let Ok(frame) = wire::read_frame(&mut bytes) {
@@ -19,7 +19,7 @@ pub fn heard(from: u64, mut bytes: &[u8]) -> Vec<News> {
     news
 }
 
-/// The bytes by which these messages are sent.
+/// Encodes messages as the transport would.
 pub fn said(messages: Vec<Message>) -> Vec<u8> {
     let mut bytes = Vec::new();
     for message in messages.into_iter().filter(wire::is_taken) {

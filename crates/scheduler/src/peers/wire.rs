@@ -1,14 +1,14 @@
-//! The bytes between members, after the greeting.
+//! The wire format between servers, after the greeting.
 //!
 //! ```text
 //! frame:     length u32 (big-endian, of what follows) │ kind u8 │ content
 //! messages:  per message: length u32 │ protobuf                                     kind 0
 //! snapshot:  data length u64 │ protobuf of the message without the data             kind 1
-//! part:      the next bytes of the data; the last one makes the message whole       kind 2
-//! clock:     wall clock u64, milliseconds │ the cluster's own time u64              kind 3
+//! part:      the next bytes of the data; the last part completes the message        kind 2
+//! clock:     wall clock u64, milliseconds │ cluster time u64                        kind 3
 //! ```
-//! A snapshot may be large. Its parts take turns with other messages, so that heartbeats are not held up.
-//! Nothing is sent that the other side would not take: it would hang up, and be sent the same again.
+//! Snapshot parts are interleaved with other messages so that they do not delay heartbeats. The sender enforces the
+//! receiver's limits, because an oversized message would close the connection and then be resent.
 
 use std::collections::VecDeque;
 use std::io::{self, Read};
@@ -20,23 +20,23 @@ use raft::eraftpb::{Message, MessageType};
 
 use crate::member::Reading;
 
-/// No frame is longer, which keeps what a stranger can make us allocate small. Twice the longest command, which travels
-/// alone.
+/// Frame size limit, which bounds what a client can make us allocate. Twice the largest command, which is sent in its
+/// own frame.
 pub(super) const FRAME_BYTES_MAX: usize = 16 << 20;
-/// A frame of messages takes more until it has so many bytes.
+/// Target size of a frame of messages.
 const FRAME_BYTES: usize = 1 << 20;
-/// Snapshot data travels in pieces of this size.
+/// Size of each snapshot part.
 pub(super) const PART_BYTES: usize = 1 << 20;
-/// Data of a message up to here travels inside it.
+/// Snapshot data up to this size is sent inside its message.
 const INLINE_BYTES: usize = 256 << 10;
-/// No snapshot is larger: several times what a million instances take.
+/// Snapshot size limit: several times the size for a million instances.
 const SNAPSHOT_BYTES_MAX: u64 = 2 << 30;
-/// A frame has no more messages, and a message no more entries: the empty ones would be many times larger in memory.
+/// Limits on messages per frame and entries per message. Empty ones take many times their encoded size in memory.
 const MESSAGES_MAX: usize = 4096;
 pub(crate) const ENTRIES_MAX: usize = 1 << 16;
-/// The field of a raft message that has its entries.
+/// The protobuf field number of a Raft message's entries.
 const ENTRIES_FIELD: u32 = 7;
-/// Bytes of a frame before its messages, and of each message before its content.
+/// Header sizes of a frame and of each message in it.
 const FRAME_HEAD: usize = 5;
 const MESSAGE_HEAD: usize = 4;
 
@@ -45,18 +45,18 @@ const SNAPSHOT: u8 = 1;
 const PART: u8 = 2;
 const CLOCK: u8 = 3;
 
-/// Appends a greeting, or the answer to it: a frame without a kind, as agents send it too.
+/// Appends a greeting or its response. As with agents, this frame has no kind byte.
 pub(super) fn put_greeting(out: &mut Vec<u8>, greeting: &[u8]) {
     out.extend_from_slice(&(greeting.len() as u32).to_be_bytes());
     out.extend_from_slice(greeting);
 }
 
-/// Returns whether the message has to travel in parts.
+/// Returns whether the message must be sent in parts.
 pub(super) fn is_large(message: &Message) -> bool {
     message.get_snapshot().get_data().len() > INLINE_BYTES
 }
 
-/// Returns whether the other side takes the message: what is longer would end the connection, again and again.
+/// Returns whether the message is within the receiver's limits.
 pub(super) fn is_taken(message: &Message) -> bool {
     if is_large(message) {
         let rest = message.compute_size() as usize - message.get_snapshot().get_data().len();
@@ -65,12 +65,12 @@ pub(super) fn is_taken(message: &Message) -> bool {
     frame_bytes(message) <= FRAME_BYTES_MAX && message.get_entries().len() <= ENTRIES_MAX
 }
 
-/// Returns how long a frame is that has this message alone.
+/// Returns the size of a frame that holds only this message.
 pub fn frame_bytes(message: &Message) -> usize {
     FRAME_HEAD + MESSAGE_HEAD + message.compute_size() as usize
 }
 
-/// Appends one frame with the next messages: as many as fill it, one at least.
+/// Appends one frame with as many messages as fit, and at least one.
 pub(super) fn put_messages(out: &mut Vec<u8>, messages: &mut VecDeque<Message>) {
     let start = begin(out, MESSAGES);
     for _ in 0..MESSAGES_MAX {
@@ -86,7 +86,7 @@ pub(super) fn put_messages(out: &mut Vec<u8>, messages: &mut VecDeque<Message>) 
     end(out, start);
 }
 
-/// Appends the head of a message with a large snapshot, and returns the data to follow in parts.
+/// Appends the header of a large snapshot and returns the data to send in parts.
 pub(super) fn put_snapshot(out: &mut Vec<u8>, mut message: Message) -> Bytes {
     let data = std::mem::take(&mut message.mut_snapshot().data);
     let start = begin(out, SNAPSHOT);
@@ -104,7 +104,7 @@ pub(super) fn put_part(out: &mut Vec<u8>, part: &[u8]) {
     end(out, start);
 }
 
-/// Appends what this member's clocks show.
+/// Appends a clock reading.
 pub(super) fn put_clock(out: &mut Vec<u8>, reading: Reading) {
     let start = begin(out, CLOCK);
     out.extend_from_slice(&reading.wall_ms.to_be_bytes());
@@ -126,7 +126,7 @@ fn end(out: &mut [u8], start: usize) {
 /// The sizes must have been computed.
 fn write(out: &mut Vec<u8>, message: &Message) {
     let mut stream = protobuf::CodedOutputStream::vec(out);
-    message.write_to_with_cached_sizes(&mut stream).and_then(|()| stream.flush()).expect("a vector takes everything");
+    message.write_to_with_cached_sizes(&mut stream).and_then(|()| stream.flush()).expect("writing to a vector cannot fail");
 }
 
 /// Reads one frame's content, without its length.
@@ -135,65 +135,65 @@ pub(super) fn read_frame(from: &mut impl Read) -> io::Result<Vec<u8>> {
     from.read_exact(&mut length)?;
     let length = u32::from_be_bytes(length) as usize;
     if length > FRAME_BYTES_MAX {
-        return Err(invalid("a frame is too long"));
+        return Err(invalid("frame too long"));
     }
-    // Memory comes with the bytes, not with the announcement of them.
+    // Allocate as bytes arrive instead of trusting the declared length.
     let mut frame = Vec::with_capacity(length.min(FRAME_BYTES));
     from.take(length as u64).read_to_end(&mut frame)?;
     if frame.len() < length { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(frame) }
 }
 
-/// What a frame brought.
+/// The decoded content of a frame.
 #[derive(Debug, PartialEq)]
 pub(super) enum Came {
-    /// Messages in order; none, where a snapshot is not whole yet.
+    /// Messages in order. Empty while a snapshot is incomplete.
     Messages(Vec<Message>),
-    /// What the other member's clocks show.
+    /// The peer's clock reading.
     Clock(Reading),
 }
 
-/// Puts messages together from frames.
+/// Decodes frames and reassembles snapshots.
 #[derive(Default)]
 pub(super) struct Assembly {
     snapshot: Option<(Message, u64, Vec<u8>)>,
 }
 
 impl Assembly {
-    /// Takes a frame and returns what it completes.
+    /// Decodes one frame.
     pub(super) fn take(&mut self, frame: &[u8]) -> io::Result<Came> {
         match frame.split_first() {
             Some((&MESSAGES, content)) => messages(content).map(Came::Messages),
             Some((&SNAPSHOT, content)) => self.head(content),
             Some((&PART, part)) => self.part(part),
             Some((&CLOCK, content)) => clock(content).map(Came::Clock),
-            _ => Err(invalid("a frame is of an unknown kind")),
+            _ => Err(invalid("unknown frame kind")),
         }
     }
 
     fn head(&mut self, content: &[u8]) -> io::Result<Came> {
         let (length, message) =
-            content.split_first_chunk::<8>().ok_or_else(|| invalid("a snapshot's head is too short"))?;
+            content.split_first_chunk::<8>().ok_or_else(|| invalid("snapshot header too short"))?;
         let (length, message) = (u64::from_be_bytes(*length), parse(message)?);
         if length > SNAPSHOT_BYTES_MAX {
-            return Err(invalid("a snapshot is too large"));
+            return Err(invalid("snapshot too large"));
         }
         if message.get_msg_type() != MessageType::MsgSnapshot {
-            return Err(invalid("a snapshot's head is of another message"));
+            return Err(invalid("snapshot header has the wrong message type"));
         }
-        // A newer snapshot replaces one that was cut short.
+        // A new snapshot replaces an incomplete one.
         self.snapshot = Some((message, length, Vec::new()));
         Ok(Came::Messages(Vec::new()))
     }
 
     fn part(&mut self, part: &[u8]) -> io::Result<Came> {
         let Some((mut message, length, mut data)) = self.snapshot.take() else {
-            return Err(invalid("a part without a snapshot"));
+            return Err(invalid("snapshot part without a header"));
         };
         if (data.len() + part.len()) as u64 > length {
-            return Err(invalid("a snapshot is longer than it said"));
+            return Err(invalid("snapshot longer than declared"));
         }
         if part.is_empty() && length > 0 {
-            return Err(invalid("a part of nothing"));
+            return Err(invalid("empty snapshot part"));
         }
         data.extend_from_slice(part);
         if (data.len() as u64) < length {
@@ -209,13 +209,13 @@ fn messages(mut content: &[u8]) -> io::Result<Vec<Message>> {
     let mut messages = Vec::new();
     while !content.is_empty() {
         if messages.len() == MESSAGES_MAX {
-            return Err(invalid("a frame has too many messages"));
+            return Err(invalid("too many messages in a frame"));
         }
         let (length, rest) =
-            content.split_first_chunk::<4>().ok_or_else(|| invalid("a message's length is cut short"))?;
+            content.split_first_chunk::<4>().ok_or_else(|| invalid("truncated message length"))?;
         let (message, rest) = rest
             .split_at_checked(u32::from_be_bytes(*length) as usize)
-            .ok_or_else(|| invalid("a message is cut short"))?;
+            .ok_or_else(|| invalid("truncated message"))?;
         messages.push(parse(message)?);
         content = rest;
     }
@@ -224,23 +224,23 @@ fn messages(mut content: &[u8]) -> io::Result<Vec<Message>> {
 
 fn clock(content: &[u8]) -> io::Result<Reading> {
     let (numbers, rest) = content.as_chunks::<8>();
-    let [wall_ms, moment] = numbers else { return Err(invalid("a clock's frame has two numbers")) };
+    let [wall_ms, moment] = numbers else { return Err(invalid("clock frame must have two numbers")) };
     if !rest.is_empty() {
-        return Err(invalid("a clock's frame is too long"));
+        return Err(invalid("clock frame too long"));
     }
     Ok(Reading { wall_ms: u64::from_be_bytes(*wall_ms), moment: Moment(u64::from_be_bytes(*moment)) })
 }
 
 fn parse(bytes: &[u8]) -> io::Result<Message> {
-    if n_entries(bytes).map_err(|_| invalid("a message cannot be read"))? > ENTRIES_MAX {
-        return Err(invalid("a message has too many entries"));
+    if n_entries(bytes).map_err(|_| invalid("malformed message"))? > ENTRIES_MAX {
+        return Err(invalid("too many entries in a message"));
     }
     let mut message = Message::default();
-    message.merge_from_bytes(bytes).map_err(|_| invalid("a message cannot be read"))?;
+    message.merge_from_bytes(bytes).map_err(|_| invalid("malformed message"))?;
     Ok(message)
 }
 
-/// Counts a message's entries without making them.
+/// Counts a message's entries without allocating them.
 fn n_entries(bytes: &[u8]) -> protobuf::ProtobufResult<usize> {
     let mut stream = protobuf::CodedInputStream::from_bytes(bytes);
     let mut n = 0;

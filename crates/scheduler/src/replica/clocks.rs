@@ -1,30 +1,30 @@
-//! Tells operators when a clock is wrong.
+//! Warns operators about clock jumps and skew.
 
 use crate::member::Now;
 
-/// Clocks that are kept by NTP differ by some milliseconds.
+/// The threshold for a warning. Clocks synchronized by NTP differ by a few milliseconds.
 const WRONG_MS: u64 = 2_000;
 
-/// What was seen of this machine's clock, and told.
+/// The last clock reading, and whether skew has been reported.
 #[derive(Default)]
 pub(super) struct Clocks {
     last: Option<Now>,
     differs: bool,
 }
 
-/// What there is to tell.
+/// A clock condition to log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Notice {
-    /// The wall clock was set forward or back, by so many milliseconds.
+    /// The wall clock jumped by this many milliseconds.
     Set(i64),
-    /// It is so far ahead of the middle one of the members' clocks.
+    /// The wall clock is this many milliseconds ahead of the servers' median.
     Differs(i64),
-    /// It agrees with the others again.
+    /// The skew is gone.
     Agrees,
 }
 
 impl Clocks {
-    /// Looks at the clocks at `now`; the wall clock is `ahead_ms` ahead of the cluster's calendar.
+    /// Checks the clocks at `now`. `ahead_ms` is the wall clock's offset from the cluster's.
     pub(super) fn look(&mut self, now: Now, ahead_ms: i64) -> Vec<Notice> {
         let mut notices = Vec::new();
         if let Some(last) = self.last.replace(now) {
@@ -48,13 +48,13 @@ impl Notice {
         match self {
             Self::Set(by_ms) => tracing::warn!(
                 by_ms,
-                "this machine's clock was set; delays and deadlines do not go by it, what is shown does"
+                "the system clock jumped; this affects displayed times, but not delays or deadlines"
             ),
             Self::Differs(ahead_ms) => tracing::error!(
                 ahead_ms,
-                "this machine's clock differs from those of the other members: see that all are kept by NTP"
+                "the system clock differs from the other servers' clocks: check that all of them use NTP"
             ),
-            Self::Agrees => tracing::info!("this machine's clock agrees with those of the other members again"),
+            Self::Agrees => tracing::info!("the system clock is back in sync with the other servers"),
         }
     }
 }
@@ -64,11 +64,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clock_that_is_set_or_differs_is_told_of_once() {
+    fn reports_jump_and_skew_once() {
         let mut clocks = Clocks::default();
         let mut look = |steady_ms, wall_ms, ahead_ms| clocks.look(Now { steady_ms, wall_ms }, ahead_ms);
         assert_eq!(look(0, 1_000_000, 0), []);
-        assert_eq!(look(10_000, 1_010_900, 1_999), [], "it drifts");
+        assert_eq!(look(10_000, 1_010_900, 1_999), [], "small drift is ignored");
         assert_eq!(look(11_000, 4_611_900, 3_600_000), [Notice::Set(3_600_000), Notice::Differs(3_600_000)]);
         assert_eq!(look(12_000, 4_612_900, 3_600_000), []);
         assert_eq!(look(13_000, 1_013_900, 0), [Notice::Set(-3_600_000), Notice::Agrees]);

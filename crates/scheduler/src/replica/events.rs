@@ -1,39 +1,38 @@
-//! What happened lately, kept for those who come back for it.
+//! A bounded history of recent events, so that subscribers can resume.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::watch;
 
-/// Where the replica puts events. Its readers end with it.
+/// The writing side. Dropping it ends all subscriptions.
 pub(super) struct Ring<E> {
     kept: Arc<Mutex<Kept<E>>>,
-    /// The last entry whose events are in.
+    /// The last index whose events were added.
     through: watch::Sender<u64>,
 }
 
-/// Where readers start from.
+/// Creates subscriptions.
 pub(super) struct Source<E> {
     kept: Arc<Mutex<Kept<E>>>,
     through: watch::Receiver<u64>,
 }
 
-/// The events of the last entries, at most one of each. One writer, any number of readers at their own pace.
+/// Recent events, at most one per entry. There is one writer and any number of independent readers.
 struct Kept<E> {
-    /// Each with its entry and its weight.
+    /// Index, event and size.
     events: VecDeque<(u64, E, usize)>,
-    /// Events of entries up to here are no longer kept.
+    /// Events up to this index have been dropped.
     floor: u64,
-    /// How many bytes an event takes, about.
+    /// Estimates an event's size in bytes.
     weight: fn(&E) -> usize,
-    /// What all that are kept take.
+    /// Total size of the events.
     bytes: usize,
-    /// And at most.
     bytes_max: usize,
 }
 
 impl<E: Clone> Ring<E> {
-    /// Returns an empty ring behind entry `floor`, for events that take `bytes_max` bytes together.
+    /// Creates an empty ring that starts after index `floor` and holds up to `bytes_max` bytes.
     pub(super) fn new(bytes_max: usize, weight: fn(&E) -> usize, floor: u64) -> Self {
         let kept = Kept { events: VecDeque::new(), floor, weight, bytes: 0, bytes_max };
         Self { kept: Arc::new(Mutex::new(kept)), through: watch::channel(floor).0 }
@@ -43,7 +42,7 @@ impl<E: Clone> Ring<E> {
         Source { kept: Arc::clone(&self.kept), through: self.through.subscribe() }
     }
 
-    /// Adds what happened up to entry `through`. With `replaced`, what happened before it was never told.
+    /// Adds the events up to index `through`. `replaced` marks a gap up to an installed snapshot.
     pub(super) fn push(&self, replaced: Option<u64>, events: Vec<(u64, E)>, through: u64) {
         if replaced.is_none() && events.is_empty() {
             return;
@@ -62,7 +61,7 @@ impl<E: Clone> Ring<E> {
 }
 
 impl<E> Kept<E> {
-    /// Adds an event, and forgets the oldest ones for it. The last one stays, whatever its size.
+    /// Adds an event and evicts the oldest ones as needed. The newest is kept regardless of size.
     fn add(&mut self, index: u64, event: E) {
         let weight = (self.weight)(&event);
         self.bytes += weight;
@@ -80,19 +79,19 @@ impl<E> Clone for Source<E> {
     }
 }
 
-/// One reader of events.
+/// An event subscription.
 pub struct Events<E> {
     source: Source<E>,
     /// The last entry whose events were read.
     position: u64,
 }
 
-/// What a reader gets.
+/// The next item of a subscription.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Next<E> {
     /// Events in order, each with the index of its entry.
     Events(Vec<(u64, E)>),
-    /// Events of entries up to this one are missing: they are no longer kept.
+    /// Events up to this index are no longer available.
     Gap(u64),
     /// The replica has stopped.
     End,
@@ -104,10 +103,10 @@ impl<E: Clone> Events<E> {
         Self { source, position }
     }
 
-    /// Waits for what happens next.
+    /// Waits for the next item.
     pub async fn next(&mut self) -> Next<E> {
         loop {
-            // Marked as seen before looking, so that nothing falls in between.
+            // Mark as seen before reading, so that no wake-up is lost.
             self.source.through.borrow_and_update();
             if let Some(next) = self.take() {
                 return next;
@@ -154,14 +153,14 @@ mod tests {
     }
 
     #[test]
-    fn events_are_kept_by_what_they_weigh() {
+    fn evicts_events_by_size() {
         let ring = Ring::new(100, |it: &usize| *it, 0);
         ring.push(None, (1..=9).map(|n| (n, 30)).collect(), 9);
         let kept = |after| Events::new(ring.source(), Some(after)).take();
         assert_eq!(kept(0), Some(Next::Gap(6)));
         assert_eq!(kept(6), Some(Next::Events(vec![(7, 30), (8, 30), (9, 30)])));
         ring.push(None, vec![(10, 5_000)], 10);
-        assert_eq!(kept(0), Some(Next::Gap(9)), "the last one stays, whatever it weighs");
+        assert_eq!(kept(0), Some(Next::Gap(9)), "the newest event is kept regardless of size");
         assert_eq!(kept(9), Some(Next::Events(vec![(10, 5_000)])));
     }
 }

@@ -14,41 +14,40 @@ use super::metrics::Metrics;
 use crate::machine::{Machine, Payload};
 use crate::member::{Answer, Group, Refused, Status};
 
-/// Why a command was not done, or may not have been.
+/// Why a command failed or has an unknown outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SubmitError {
-    /// The member's answer.
+    /// The member reported an error.
     #[error(transparent)]
     Refused(#[from] Refused),
-    /// The replica has stopped. A command may have been done.
-    #[error("this member has stopped")]
+    /// The replica has stopped. The command may have been applied.
+    #[error("this server has stopped")]
     Stopped,
 }
 
-/// A state that is to be compared, with the index of its entry, until somebody takes it.
+/// An index and the state at it, waiting to be checksummed.
 pub(super) type Compared<V> = Arc<Mutex<Option<(u64, V)>>>;
 
-/// What a replica shows of itself at any time.
+/// A replica's published state.
 #[derive(Clone, Debug)]
 pub struct Seen<V> {
-    /// Who leads.
+    /// The leadership status.
     pub status: Status,
     /// The last entry that `view` contains.
     pub applied: u64,
     /// The state.
     pub view: V,
-    /// Who has the log.
+    /// The Raft membership.
     pub group: Group,
-    /// How often this member was out of touch with the others lately.
+    /// How often this member recently lost contact with its peers.
     pub n_lapses: u32,
-    /// The cluster's own time …
+    /// Cluster time at `moment_at`.
     pub(super) moment: Moment,
-    /// … as it was then.
     pub(super) moment_at: Instant,
 }
 
 impl<V> Seen<V> {
-    /// Returns the cluster's own time as it goes on.
+    /// Returns the current cluster time.
     pub fn moment(&self) -> Moment {
         self.moment.plus_ms(self.moment_at.elapsed().as_millis() as u64)
     }
@@ -76,20 +75,21 @@ impl<M: Machine> Clone for Handle<M> {
 }
 
 impl<M: Machine> Handle<M> {
-    /// Asks for a change, and waits until it is applied here.
+    /// Submits a command and waits until it is applied locally.
     ///
     /// # Errors
-    /// [`SubmitError`]; only [`Refused::Unknown`] and [`SubmitError::Stopped`] leave open whether it was done.
+    /// The outcome is unknown after [`Refused::Unknown`] or [`SubmitError::Stopped`]. After any other [`SubmitError`],
+    /// nothing was changed.
     pub async fn submit(&self, payload: Payload) -> Result<Answer<M::Reply>, SubmitError> {
         let (answer, answered) = oneshot::channel();
         self.send(Event::Submit(payload, answer)).inspect_err(|_| self.metrics.refused())?;
         Ok(answered.await.map_err(|_| SubmitError::Stopped)??)
     }
 
-    /// Waits until this member has applied everything that was acknowledged before the call, and returns the state.
+    /// Performs a linearizable read: returns a state that includes everything acknowledged before the call.
     ///
     /// # Errors
-    /// [`SubmitError`].
+    /// Returns a [`SubmitError`] if the read cannot be confirmed.
     pub async fn read(&self) -> Result<M::View, SubmitError> {
         let (answer, answered) = oneshot::channel();
         self.send(Event::Read(answer))?;
@@ -97,52 +97,52 @@ impl<M: Machine> Handle<M> {
         Ok(self.local())
     }
 
-    /// Returns the state as this member has it, at once and perhaps outdated; by a tick where this member does not lead.
+    /// Returns the local state immediately. It may be stale, and a follower publishes it once per tick.
     pub fn local(&self) -> M::View {
         self.seen.borrow().view.clone()
     }
 
-    /// Takes the state that is to be compared, with the index of its entry, if there is one.
+    /// Takes the index and state that are waiting to be checksummed, if any.
     pub fn take_compared(&self) -> Option<(u64, M::View)> {
         self.compared.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
-    /// Returns who leads, as this member sees it.
+    /// Returns the leadership status.
     pub fn status(&self) -> Status {
         self.seen.borrow().status
     }
 
-    /// Returns the cluster's own time.
+    /// Returns the cluster time.
     pub fn moment(&self) -> Moment {
         self.seen.borrow().moment()
     }
 
-    /// Returns by how much this machine's clock is ahead of the middle one of the members' clocks, milliseconds.
+    /// Returns how many milliseconds the system clock is ahead of the servers' median.
     pub fn clock_ahead_ms(&self) -> i64 {
         self.metrics.clock_ahead_ms()
     }
 
-    /// Returns whether commands are refused because there is no room for more of the log.
+    /// Returns whether commands are rejected because the disk is full.
     pub fn is_full(&self) -> bool {
         self.metrics.is_full()
     }
 
-    /// Returns a receiver that is told of every change of state and status.
+    /// Subscribes to state and status changes.
     pub fn watch(&self) -> watch::Receiver<Seen<M::View>> {
         self.seen.clone()
     }
 
-    /// Returns what happens from the entry behind `after` on, or from now on.
+    /// Subscribes to the events after index `after`, or from now on.
     pub fn events(&self, after: Option<u64>) -> Events<M::Event> {
         Events::new(self.events.clone(), after)
     }
 
-    /// Hands leadership over, if this member leads.
+    /// Transfers leadership to `to` if this member is the leader.
     pub fn transfer(&self, to: u64) {
         let _ = self.send(Event::Transfer(to));
     }
 
-    /// Hands leadership over to whoever is best prepared, if this member leads and there is somebody.
+    /// If this member is the leader, transfers leadership to the most up-to-date voter, if any.
     pub fn step_down(&self) {
         let _ = self.send(Event::StepDown);
     }
@@ -153,11 +153,11 @@ impl<M: Machine> Handle<M> {
         while seen.changed().await.is_ok() {}
     }
 
-    /// Stops the replica. If it leads, it hands leadership over first and answers who waits, for a second at most.
+    /// Stops the replica, after up to one second to transfer leadership and finish pending requests.
     pub fn stop(&self) {
         let inbox = self.inbox.clone();
         if inbox.try_send(Event::Stop).is_err() {
-            // Full, or gone. Waiting is not for a caller who may be a task.
+            // The inbox is full or closed. Send from a thread, because an async caller must not block.
             thread::spawn(move || inbox.send(Event::Stop));
         }
     }

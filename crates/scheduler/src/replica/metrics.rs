@@ -1,4 +1,4 @@
-//! What a replica measures.
+//! Replica metrics.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use prometheus::{
 
 use crate::member::{Group, Status};
 
-/// The replica's instruments. A clone is the same instruments.
+/// The replica's Prometheus metrics. Clones share them.
 #[derive(Clone)]
 pub struct Metrics {
     commit: Histogram,
@@ -25,10 +25,10 @@ pub struct Metrics {
 }
 
 impl Metrics {
-    /// Makes the instruments and registers them.
+    /// Creates and registers the metrics.
     ///
     /// # Panics
-    /// When the registry has instruments of these names already.
+    /// Panics if they are already registered.
     pub fn new(registry: &Registry) -> Self {
         let histogram = |name: &str, help: &str, start: f64, n: usize| {
             let buckets = exponential_buckets(start, 2.0, n).expect("constants in range");
@@ -44,39 +44,39 @@ impl Metrics {
         };
         let clock_ahead = Gauge::new(
             "ekiden_clock_ahead_seconds",
-            "By how much this machine's clock is ahead of the middle one of the members' clocks.",
+            "How far this server's clock is ahead of the median of all servers' clocks.",
         )
         .expect("the names are valid");
         registry.register(Box::new(clock_ahead.clone())).expect("registered once");
         let members =
-            Opts::new("ekiden_raft_members", "Members: who votes, who only listens yet, who is not heard of.");
+            Opts::new("ekiden_raft_members", "Raft members by role: voter, learner, or silent (unresponsive).");
         let members = IntGaugeVec::new(members, &["role"]).expect("the names are valid");
         registry.register(Box::new(members.clone())).expect("registered once");
         let refused = IntCounter::new(
             "ekiden_raft_refused_total",
-            "Commands that were not taken, or whose outcome is unknown: no leader in time, a full disk, overload.",
+            "Commands that were rejected or have an unknown outcome, due to no leader, a full disk or overload.",
         )
         .expect("the names are valid");
         registry.register(Box::new(refused.clone())).expect("registered once");
         Self {
             commit: histogram(
                 "ekiden_raft_commit_seconds",
-                "From a command's arrival at this member to its answer.",
+                "Time from a command's arrival at this server to its response.",
                 0.000_05,
                 18,
             ),
-            sync: histogram("ekiden_raft_sync_seconds", "Writing and syncing one frame of the log.", 0.000_02, 18),
-            apply: histogram("ekiden_raft_apply_seconds", "Applying the entries committed at once.", 0.000_005, 18),
-            batch: histogram("ekiden_raft_batch_entries", "Entries written with one sync.", 1.0, 13),
+            sync: histogram("ekiden_raft_sync_seconds", "Time to write and sync one log frame.", 0.000_02, 18),
+            apply: histogram("ekiden_raft_apply_seconds", "Time to apply one batch of committed entries.", 0.000_005, 18),
+            batch: histogram("ekiden_raft_batch_entries", "Entries written per sync.", 1.0, 13),
             refused,
-            leading: gauge("ekiden_raft_leading", "1 while this member leads."),
-            term: gauge("ekiden_raft_term", "The term."),
-            applied: gauge("ekiden_raft_applied_index", "The last entry applied."),
+            leading: gauge("ekiden_raft_leading", "1 while this server is the leader."),
+            term: gauge("ekiden_raft_term", "The current Raft term."),
+            applied: gauge("ekiden_raft_applied_index", "Index of the last applied entry."),
             clock_ahead,
             members,
             full: gauge(
                 "ekiden_raft_disk_full",
-                "1 while there is no room for more of the log, and commands are refused.",
+                "1 while the disk is full and commands are rejected.",
             ),
         }
     }

@@ -1,4 +1,4 @@
-//! Work that would hold the replica's thread up: encoding and writing snapshots, filling segments with zeros.
+//! Slow work that must not block the replica thread: writing snapshots and preallocating segments.
 
 use std::sync::Arc;
 use std::sync::mpsc::{self, SyncSender};
@@ -11,7 +11,7 @@ use crate::machine::Machine;
 use crate::member::Chore;
 use link::causes::with_causes;
 
-/// The thread for it. Ends with the replica.
+/// The background thread. Exits with the replica.
 pub(super) struct Side<M: Machine> {
     work: mpsc::Sender<Work<M>>,
 }
@@ -38,7 +38,7 @@ impl<M: Machine> Side<M> {
                     }
                 }
             })
-            .expect("the system lets us have threads");
+            .expect("failed to spawn a thread");
         Self { work }
     }
 
@@ -52,7 +52,7 @@ impl<M: Machine> Side<M> {
     }
 }
 
-/// A snapshot that cannot be written costs disk, not safety: the log is kept, and the next one is tried later.
+/// Writes a snapshot. A failure only costs disk space: the log is kept and the snapshot is retried later.
 fn snapshot<M: Machine>(disk: &dyn Disk, chore: Chore<M>, next_frame: u64) -> Option<SnapshotFile> {
     let began = Instant::now();
     let file = chore.run(next_frame);
@@ -70,7 +70,7 @@ fn prepare(preparation: Preparation) -> Option<crate::log::Spare> {
         .run()
         .inspect_err(|error| {
             let error = with_causes(error);
-            tracing::error!(error, "cannot prepare the log's next segment; the disk may be full");
+            tracing::error!(error, "cannot preallocate the next log segment; the disk may be full");
         })
         .ok()
 }

@@ -1,13 +1,13 @@
-//! What time brings about: silence, attempts that are made again, orders that nobody took.
+//! Session timers: idle timeouts, retries and unacknowledged assignments.
 //!
-//! Each session has an alarm at the earliest of its deadlines, or before. Where a deadline moves later nothing is done;
-//! where it may have come nearer, [`Sessions::remind`] says so. At rest an agent is so looked at once per patience, not
-//! ten times a second.
+//! Each session has an alarm at or before its earliest deadline. A deadline that moves later needs no action. Call
+//! [`Sessions::remind`] if one may have moved earlier. An idle agent is thus checked once per timeout instead of ten
+//! times per second.
 
 use super::{Attempt, HELLO_WITHIN_MS, LinkId, OBEYS_WITHIN_MS, Phase, Session, Sessions};
 use cluster::{NodeId, State, Timestamp};
 
-/// For whom something may be due.
+/// The owner of an alarm.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Party {
     Session(LinkId),
@@ -15,7 +15,7 @@ pub(super) enum Party {
 }
 
 impl Sessions {
-    /// Lets time go by; to be called several times a second. `clock` is of a monotonic clock, as everywhere here.
+    /// Handles due alarms. Call several times per second. `clock` is monotonic, as everywhere in this module.
     pub fn tick(&mut self, state: &State, clock: Timestamp) {
         for party in self.alarms.due(clock) {
             #[cfg(test)]
@@ -28,7 +28,7 @@ impl Sessions {
                     if self.nodes.get(&node).and_then(|it| it.degrade).is_some_and(|it| it.is_due(clock)) {
                         self.degrade(&node, state);
                     }
-                    // The alarm may have been that of an attempt before.
+                    // The alarm may belong to an earlier attempt.
                     self.remind(Party::Seat(node));
                 }
             }
@@ -36,7 +36,7 @@ impl Sessions {
         self.claims.tidy(clock);
     }
 
-    /// Does what is due for a session, and sets its next alarm.
+    /// Handles a session's expired deadlines and sets its next alarm.
     fn look(&mut self, link: LinkId, state: &State, clock: Timestamp) {
         let patience_ms = self.patience_ms();
         let Some(session) = self.links.get(&link) else { return };
@@ -66,7 +66,7 @@ impl Sessions {
         self.remind(Party::Session(link));
     }
 
-    /// Takes note that something may be due sooner than before.
+    /// Updates an alarm whose deadline may have moved earlier.
     pub(super) fn remind(&mut self, party: Party) {
         let patience_ms = self.patience_ms();
         let at = match &party {
@@ -78,14 +78,14 @@ impl Sessions {
         }
     }
 
-    /// After so long a silence a session is over, milliseconds.
+    /// Returns the idle timeout of a session.
     fn patience_ms(&self) -> u64 {
         self.config.loss_after_ms.max(HELLO_WITHIN_MS)
     }
 }
 
 impl Session {
-    /// When something is due for it, if it stays as it is.
+    /// Returns the session's next deadline.
     fn due_at(&self, patience_ms: u64) -> Option<Timestamp> {
         let joins = match &self.phase {
             Phase::Joining { attempt, .. } => Some(*attempt),
@@ -97,7 +97,7 @@ impl Session {
         attempts.chain(self.obeys_until()).chain([silent_until]).min()
     }
 
-    /// Until when it may say nothing. None where that is nobody's business.
+    /// Returns the idle deadline, if the phase has one.
     fn silent_until(&self, patience_ms: u64) -> Option<Timestamp> {
         match self.phase {
             Phase::Stranger => Some(self.heard_at.plus_ms(HELLO_WITHIN_MS)),
@@ -106,7 +106,7 @@ impl Session {
         }
     }
 
-    /// Until when it must have taken its orders, if it says so at all.
+    /// Returns the deadline for acknowledging assignments, if the agent sends acknowledgements.
     fn obeys_until(&self) -> Option<Timestamp> {
         self.obeys.and(self.owes).map(|it| it.1.plus_ms(OBEYS_WITHIN_MS))
     }

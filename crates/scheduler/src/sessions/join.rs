@@ -1,4 +1,4 @@
-//! How an agent is taken in.
+//! Agent admission.
 
 use super::{Answer, Asked, Attempt, Effect, Life, LinkId, Phase, Question, Session, Sessions};
 use cluster::liveness::Sign;
@@ -7,7 +7,7 @@ use cluster::{ClusterId, Command, Node, NodeDescription, State, Timestamp};
 use model::protocol::{FromAgent, PROTOCOL, ToAgent};
 
 impl Sessions {
-    /// Somebody says who it is.
+    /// Handles an agent's hello.
     pub(super) fn hello(&mut self, link: LinkId, hello: FromAgent, state: &State, clock: Timestamp) {
         let FromAgent::Hello { protocol: spoken, cluster: served, node, life, taken_in, relay, opens } = hello else {
             return;
@@ -15,13 +15,14 @@ impl Sessions {
         let Some(session) = self.links.get_mut(&link) else { return };
         if session.protocol != PROTOCOL || spoken != PROTOCOL {
             let reason =
-                format!("the agent speaks protocol {spoken}, this member {PROTOCOL}: run the same version of both");
+                format!("the agent uses protocol version {spoken}, but this server uses {PROTOCOL}: run the same \
+                         version on both");
             return self.end(link, Some(ToAgent::Refused { reason }));
         }
         if !self.leading {
             if let Some(to) = self.leader.filter(|_| relay) {
                 session.phase = Phase::Relayed;
-                // The leader is the only one who may be asked: two that take each other for it must not pass it on.
+                // Clear `relay`, or two servers that each take the other for the leader would relay in a loop.
                 session.relay = Some((
                     to,
                     FromAgent::Hello { protocol: spoken, cluster: served, node, life, taken_in, relay: false, opens },
@@ -36,8 +37,8 @@ impl Sessions {
         }
         let stranger = served.filter(|it| *it != founded).map(|served| {
             format!(
-                "the agent's data directory belongs to cluster {served}, this is cluster {founded}: give the agent an \
-                 empty data directory to move it here (containers of the other cluster stay as they are)"
+                "the agent's data directory belongs to cluster {served}, but this is cluster {founded}: to move the \
+                 agent here, give it an empty data directory (the other cluster's containers are left untouched)"
             )
         });
         if let Some(reason) = stranger.or_else(|| node.objection()) {
@@ -57,8 +58,8 @@ impl Sessions {
         self.join(link, state);
     }
 
-    /// Whether an agent may not be taken in, as far as its identity goes; where there are two lives of one, the other's
-    /// session ends too.
+    /// Returns a rejection or redirect if the agent's identity is in conflict. If two processes share an identity, the
+    /// other's session is closed too.
     fn judge(
         &mut self,
         life: Life,
@@ -70,14 +71,14 @@ impl Sessions {
         if life.drawn == 0 {
             return None;
         }
-        // Also of one that is lost: both are refused for so long that it is given up.
+        // Include lost nodes: both processes are rejected for long enough that the node is marked lost.
         let is_it = |it: &Node| it.description.agent == node.agent;
         let fresh = !taken_in && state.nodes().any(|it| is_it(it));
         let from = format!("{} ({})", node.id, node.address);
         match self.claims.claim(life.identity, life.drawn, &from, fresh, clock) {
             Verdict::Welcome => None,
             Verdict::Wait { .. } => {
-                // Whichever of its lives it is, the node is there.
+                // Whichever process this is, the node is alive.
                 self.hear_joining(node, state, clock.into());
                 Some(ToAgent::Elsewhere { leader: None })
             }
@@ -92,18 +93,18 @@ impl Sessions {
         }
     }
 
-    /// A sign of life of an agent that is not taken in yet. It counts if the node is that agent's.
+    /// Records a heartbeat from an agent that is not admitted yet, if it owns a known node.
     pub(super) fn hear_joining(&mut self, node: &NodeDescription, state: &State, sign: Sign) {
         let is_it = |it: &Node| it.description.agent == node.agent;
-        // It may be known by another name still.
+        // The node may still be registered under another name.
         let known = state.node(&node.id).filter(|it| is_it(it)).or_else(|| state.nodes().find(|it| is_it(it)));
         if let Some(known) = known {
             self.heard.insert(known.id().clone(), sign);
         }
     }
 
-    /// Asks for what must be so before the agent is taken in. A node that is known as it is needs no entry in the log:
-    /// only the certainty that this member leads still, and has all that earlier leaders decided.
+    /// Starts admission. A node that is already registered unchanged needs no log entry, only a linearizable read that
+    /// confirms leadership and an up-to-date state.
     pub(super) fn join(&mut self, link: LinkId, state: &State) {
         let Some(Phase::Joining { node, .. }) = self.links.get(&link).map(|it| &it.phase) else { return };
         let question = if is_known(node, state) {
@@ -158,7 +159,7 @@ impl Sessions {
                 }
                 self.effects.push(Effect::Wake(link));
             }
-            // It was given up meanwhile.
+            // The node was marked lost in the meantime.
             Answer::Done => self.join(link, state),
             Answer::NotNow => *attempt = Attempt::again(clock),
             Answer::Refused { reason } => self.end(link, Some(ToAgent::Refused { reason })),

@@ -1,35 +1,36 @@
-//! Whether the clock of a node's machine is right, by what its agent says it is.
+//! Detects clock skew on a node from the times that its agent reports.
 
-/// A clock that is further off than this is wrong, milliseconds: no message that counts is under way for so long.
+/// The skew threshold. No timely message is in transit for this long.
 const OFF_MS: u64 = 5_000;
 
-/// It is sure after so many signs of life in a row: one may have waited while this member or the network stood still.
+/// Consecutive heartbeats needed to change the verdict. A single one may have been delayed by a pause in this server or
+/// the network.
 const SURE_AFTER: u8 = 3;
 
-/// What is thought of the clock of one machine.
+/// The skew status of one node.
 #[derive(Debug, Default)]
 pub(super) struct NodeClock {
-    /// How wrong it is, for people; absent: it is not.
+    /// A description of the skew, if any.
     wrong: Option<String>,
-    /// How many signs of life in a row have said something else.
+    /// Consecutive heartbeats that contradict the current status.
     n_against: u8,
 }
 
 impl NodeClock {
-    /// One of which this was thought before.
+    /// Creates a status from the previously recorded skew.
     pub(super) const fn new(wrong: Option<String>) -> Self {
         Self { wrong, n_against: 0 }
     }
 
-    /// How wrong it is, for people.
+    /// Returns a description of the skew, if any.
     pub(super) const fn wrong(&self) -> Option<&String> {
         self.wrong.as_ref()
     }
 
-    /// It was so much ahead of this member's clock; returns whether that changes what is thought of it.
+    /// Records the node's offset from this server's clock. Returns whether the status changed.
     pub(super) fn see(&mut self, ahead_ms: i64) -> bool {
         let off_ms = ahead_ms.unsigned_abs();
-        // What is nearly right again is not told again and again.
+        // Hysteresis avoids flapping near the threshold.
         let is_wrong = off_ms > if self.wrong.is_some() { OFF_MS / 2 } else { OFF_MS };
         self.n_against = if is_wrong == self.wrong.is_some() { 0 } else { self.n_against + 1 };
         if self.n_against < SURE_AFTER {
@@ -46,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clock_is_wrong_when_it_stays_so_and_right_when_it_is_nearly() {
+    fn reports_persistent_skew_with_hysteresis() {
         let mut clock = NodeClock::default();
         let seen = |clock: &mut NodeClock, ahead_ms| (clock.see(ahead_ms), clock.wrong().cloned());
         for late in [-7_000, -7_000, 3, 5_000, -5_000, 9_000, 9_000] {

@@ -1,31 +1,31 @@
-//! Whom what happened concerns.
+//! Routes cluster events to the agent sessions they affect.
 
 use super::{Effect, Phase, Sessions};
 use cluster::{AppId, Event, Instance, InstanceId, NodeId, State};
 use std::collections::BTreeSet;
 
-/// What may be news for an agent.
+/// The parts of an agent's assignments that may have changed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct News {
-    /// Anything: all is to be looked at.
+    /// Everything must be checked.
     pub all: bool,
-    /// These instances.
+    /// Instances that may have changed.
     pub instances: BTreeSet<InstanceId>,
-    /// Which reservations are to be destroyed.
+    /// The set of reservations to destroy may have changed.
     pub reservations: bool,
-    /// Which containers that nobody speaks of are to be removed.
+    /// The set of orphaned containers to remove may have changed.
     pub orphans: bool,
 }
 
 impl News {
-    /// Whether there is none.
+    /// Returns whether nothing changed.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 }
 
 impl Sessions {
-    /// Takes note of what happened. `state` is the state after it.
+    /// Processes an event. `state` must already include it.
     pub fn note(&mut self, state: &State, event: &Event) {
         self.may_end(state, event);
         match event {
@@ -33,8 +33,8 @@ impl Sessions {
             | Event::InstanceStopping { instance }
             | Event::InstanceTold { instance }
             | Event::InstanceRemoved { instance } => self.changed(instance),
-            // Running instances' health checks and labels follow the version that they are brought to. Of another
-            // number of instances no agent need know.
+            // Health checks and labels of running instances follow the target version. Scaling alone does not concern
+            // agents.
             Event::AppPut { version, created: false } if version.configured == version.version => {
                 self.redefined(state, &version.spec.id);
             }
@@ -56,7 +56,7 @@ impl Sessions {
         }
     }
 
-    /// Everything may have changed: what happened was not heard of.
+    /// Marks everything as changed after missed events.
     pub fn note_gap(&mut self) {
         for (link, session) in &mut self.links {
             if matches!(session.phase, Phase::Open { .. }) {
@@ -66,8 +66,8 @@ impl Sessions {
         }
     }
 
-    /// An instance that was replaced while its node was lost may go when others serve, or fewer shall, or when
-    /// its successors are gone and the next ones need its room.
+    /// Rechecks instances that were replaced while their node was lost. One may stop once others are healthy, the app
+    /// is scaled down, or its replacements are gone and new ones need its capacity.
     fn may_end(&mut self, state: &State, event: &Event) {
         let mut tell = |app: &AppId| state.returned(app).for_each(|it| self.changed(it));
         match event {
@@ -103,7 +103,7 @@ impl Sessions {
         }
     }
 
-    /// A node was given up, or forgotten: it must introduce itself again.
+    /// Closes the session of a lost or removed node, which must register again.
     fn given_up(&mut self, node: &NodeId) {
         if let Some(link) = self.nodes.remove(node).and_then(|it| it.link) {
             self.end(link, None);

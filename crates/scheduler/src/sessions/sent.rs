@@ -1,4 +1,4 @@
-//! What one connection has sent: so that only what is new goes out, in frames that fit.
+//! Tracks what a connection has sent, so that only changes go out, in frames of bounded size.
 
 use super::News;
 use cluster::{InstanceId, NodeId, State, Version};
@@ -8,18 +8,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 
-/// A message with assignments is closed when it has so many bytes. One assignment more fits into any frame: a
-/// definition comes in one command, and a command has at most 1 MiB; its secrets have at most 4 MiB.
+/// Target size of an assignment message. One more assignment always fits in the frame, because a definition is at most
+/// 1 MiB (one command) and its secrets at most 4 MiB.
 pub const PART_BYTES: usize = 1 << 20;
 
-/// An id's bytes in a message, at most.
+/// Upper bound on an encoded ID's size.
 const ID_BYTES: usize = 40;
 
-/// What an assignment depends on that may change: how soon the instance shall stop, if it shall, and the definition whose
-/// policy it follows; not the number of instances.
+/// The mutable inputs of an assignment: the stop grace period if the instance must stop, and the version whose policy
+/// it follows. The instance count is not one of them.
 type Known = (Option<u64>, Version);
 
-/// What was sent, and what is still to be sent.
+/// The assignments sent on one connection, and those still to send.
 #[derive(Debug)]
 pub struct Sent {
     part_bytes: usize,
@@ -29,7 +29,7 @@ pub struct Sent {
     first: First,
 }
 
-/// The first set has all assignments, as of one moment.
+/// Progress of the initial set, which holds all assignments from one consistent state.
 #[derive(Debug)]
 enum First {
     Wanted,
@@ -44,18 +44,18 @@ impl Default for Sent {
 }
 
 impl Sent {
-    /// Nothing yet; messages are closed when they have so many bytes.
+    /// Creates a tracker with a target message size of `part_bytes`.
     pub const fn in_parts_of(part_bytes: usize) -> Self {
         let news = News { all: false, instances: BTreeSet::new(), reservations: false, orphans: false };
         Self { part_bytes, instances: BTreeMap::new(), destroy: BTreeSet::new(), news, first: First::Wanted }
     }
 
-    /// Whether the agent has not got its first set yet.
+    /// Returns whether the initial set is still incomplete.
     pub const fn is_new(&self) -> bool {
         !matches!(self.first, First::Done)
     }
 
-    /// Takes note of what may be news.
+    /// Adds pending changes.
     pub fn note(&mut self, news: News) {
         self.news.all |= news.all;
         self.news.reservations |= news.reservations;
@@ -63,14 +63,14 @@ impl Sent {
         self.news.instances.extend(news.instances);
     }
 
-    /// The next message, of what the node's agent does not know yet; to be called until there is none. The first set
-    /// is told also when there is nothing in it.
+    /// Returns the next message for the node's agent. Call until it returns `None`. The initial set is sent even if it
+    /// is empty.
     pub fn next(&mut self, state: &Arc<State>, node: &NodeId) -> Option<ToAgent> {
         if matches!(self.first, First::Wanted) {
             let record = state.node(node).filter(|_| self.news.all)?;
             self.news.all = false;
             let mut left: Vec<InstanceId> = record.instances.iter().copied().collect();
-            // They are taken from behind.
+            // Reversed because they are popped from the end.
             left.reverse();
             self.first = First::Parts { state: Arc::clone(state), left };
         }
@@ -161,7 +161,7 @@ impl Sent {
         })
     }
 
-    /// Adds the orders to remove containers that nobody speaks of. They have no definition, and are few and small.
+    /// Adds removals of orphaned containers. They carry no definition, so they are few and small.
     fn remove_orphans(&mut self, state: &State, node: &NodeId, part: &mut Part) {
         for removal in state.node(node).into_iter().flat_map(|it| state.removals_of_orphans(it)) {
             if self.instances.insert(removal.instance, (Some(removal.kill_grace_ms), Version::default())).is_none() {
@@ -170,7 +170,7 @@ impl Sent {
         }
     }
 
-    /// The reservations that are to be destroyed and were not told yet.
+    /// Returns the reservations to destroy that have not been sent yet.
     fn doomed(&mut self, state: &State, node: &NodeId) -> Vec<InstanceId> {
         let doomed: BTreeSet<InstanceId> = state.node(node).into_iter().flat_map(|it| state.doomed_on(it)).collect();
         let news = doomed.difference(&self.destroy).copied().collect();
@@ -185,7 +185,7 @@ fn known(state: &State, instance: &cluster::Instance) -> Known {
     (stop, followed.map_or(Version::default(), |it| it.configured))
 }
 
-/// Assignments, until they are enough for one message.
+/// The assignments collected for one message.
 struct Part {
     assignments: Vec<Assignment>,
     bytes: usize,
@@ -208,10 +208,10 @@ impl Part {
     }
 }
 
-/// How many bytes a value has in a message.
+/// Returns a value's encoded size.
 fn size(value: &impl Serialize) -> usize {
     let mut count = Count(0);
-    // Nothing of ours is refused by the encoding; what is would not be sent either.
+    // Our types always encode, and one that did not would not be sent either.
     let _ = rmp_serde::encode::write_named(&mut count, value);
     count.0
 }

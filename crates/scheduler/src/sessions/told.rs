@@ -1,4 +1,4 @@
-//! What an agent that was taken in says, and how it gets into the log.
+//! Handles messages from admitted agents and writes their reports to the log.
 
 use super::{
     Answer, Asked, Attempt, Effect, LinkId, NodeClock, OBEYS_WITHIN_MS, Phase, Question, Report, Sessions, Strangers,
@@ -8,7 +8,7 @@ use cluster::{Command, NodeId, NodeStatus, State, Timestamp};
 use model::catalog::MAX_WRITERS;
 use model::protocol::{FromAgent, ToAgent, bound_observations, bound_text};
 
-/// No agent tells of more containers that nobody speaks of.
+/// Limit on the orphaned containers in one message.
 const STRANGERS_TOLD_MAX: usize = 10_000;
 
 impl Sessions {
@@ -23,7 +23,7 @@ impl Sessions {
                 session.alive = true;
                 let goes_on = session.obeys.is_none_or(|it| it < generation);
                 session.obeys = Some(generation);
-                // Each order that it took is a sign that it takes orders; more may have been sent meanwhile.
+                // Any progress restarts the timeout, since more assignments may have been sent in the meantime.
                 session.owes = session.owes.filter(|it| it.0 > generation);
                 if let Some(owes) = session.owes.as_mut().filter(|_| goes_on) {
                     owes.1 = clock;
@@ -33,7 +33,7 @@ impl Sessions {
                 }
                 self.effects.push(Effect::Wake(link));
             }
-            // One at a time; whoever does not wait would fill the log, or our memory.
+            // Allow one report at a time, or an agent could flood the log or our memory.
             FromAgent::Report { .. } if session.report.is_some() => self.end(link, None),
             FromAgent::Report { sequence, observations, destroyed } => {
                 let Ok((mut observations, mut destroyed)) = bound_observations(observations, destroyed) else {
@@ -60,7 +60,7 @@ impl Sessions {
             FromAgent::Strangers { strangers } if strangers.len() > STRANGERS_TOLD_MAX => self.end(link, None),
             FromAgent::Strangers { mut strangers } => {
                 if state.level() < FOOTPRINTS {
-                    // Agents tell again now and then, also when all members read it.
+                    // Agents resend periodically, so footprints arrive once all servers support them.
                     for it in &mut strangers {
                         it.footprint = None;
                     }
@@ -113,14 +113,14 @@ impl Sessions {
                 session.report = None;
                 self.effects.push(Effect::Wake(link));
             }
-            // It was heard all the same. The report waits here, so that the agent need not dial anew.
+            // The heartbeat still counted. Keep the report here so that the agent need not reconnect.
             Answer::NotNow => report.attempt = Attempt::again(clock),
             Answer::Refused { .. } => self.end(link, None),
             Answer::Gone => self.end(link, Some(ToAgent::Elsewhere { leader: None })),
         }
     }
 
-    /// Brings the containers that nobody speaks of into the log, if there are others than the state has.
+    /// Submits the reported orphaned containers if they differ from the state.
     pub(super) fn find(&mut self, link: LinkId, node: &NodeId, state: &State) {
         let Some(session) = self.links.get_mut(&link) else { return };
         let Some(found) = session.strangers.as_ref() else { return };
@@ -137,7 +137,7 @@ impl Sessions {
 
     pub(super) fn found(&mut self, link: LinkId, question: Question, answer: &Answer, clock: Timestamp) {
         let Some(session) = self.links.get_mut(&link) else { return };
-        // Others may have been told meanwhile, which are asked for on their own.
+        // A newer list may have arrived, which has its own request.
         let Some(found) = session.strangers.as_mut().filter(|it| it.attempt == Attempt::Asked(question)) else {
             return;
         };
@@ -148,7 +148,7 @@ impl Sessions {
         }
     }
 
-    /// An agent said what its machine's clock says, while this member's said something else, milliseconds less.
+    /// Records that an agent's clock is `ahead_ms` ahead of this server's.
     pub fn compare_clocks(&mut self, link: LinkId, ahead_ms: i64, state: &State) {
         let Some(Phase::Open { node }) = self.links.get(&link).map(|it| &it.phase) else { return };
         let node = node.clone();
@@ -172,11 +172,11 @@ impl Sessions {
         }
     }
 
-    /// Brings what is known of a node's condition into the log, if it says something else.
+    /// Submits a node's condition if it differs from the state.
     pub(super) fn degrade(&mut self, node: &NodeId, state: &State) {
         let Some(seat) = self.nodes.get_mut(node) else { return };
         if matches!(seat.degrade, Some(Attempt::Asked(_))) {
-            // The answer to it comes back here.
+            // This is called again when the request completes.
             return;
         }
         seat.degrade = None;
@@ -212,7 +212,7 @@ impl Sessions {
         }
         seat.degrade = (*answer == Answer::NotNow).then(|| Attempt::again(clock));
         if seat.degrade.is_none() && *answer == Answer::Done {
-            // There may be something newer to tell.
+            // The condition may have changed again.
             self.degrade(node, state);
         }
     }
@@ -220,8 +220,8 @@ impl Sessions {
 
 fn deafness() -> String {
     format!(
-        "its agent gives signs of life but has not taken its orders for {} s: see the agent's log, and restart it if it \
-         hangs",
+        "its agent sends heartbeats but has not acknowledged its assignments for {} s: check the agent's log, and \
+         restart the agent if it is hung",
         OBEYS_WITHIN_MS / 1_000
     )
 }
