@@ -1,120 +1,122 @@
-//! What a Docker engine does, as the simulated one has it. Each line is tried on both: a model that knows better than the
-//! engine finds no faults.
+//! A conformance suite that runs against both the simulated and the real Docker daemon. A model that behaves better
+//! than Docker would hide bugs.
 //!
-//! A line has steps: `create a web` makes the container `a` of a program; behind that may stand host ports, such as `1/tcp`, and a
-//! volume, such as `volume v`. `start`, `stop`, `remove` and `kill` do what Docker calls so, `wait a` waits for its end. A step
-//! succeeds, or is refused with what stands behind `=`. `a is running` is how it stands then.
+//! A scenario is a list of steps. `create a web` creates container `a` running the program `web`, optionally followed
+//! by host ports such as `1/tcp` and a volume such as `volume v`. `start`, `stop`, `remove` and `kill` are the Docker
+//! operations, and `wait a` waits for an exit. A step must succeed, or fail with the error after `=`. `a is running`
+//! asserts the container's state.
 //!
-//! | program | |
+//! | Program | Behaviour |
 //! |---|---|
-//! | `web` | ends at once when it is told to, with code 143 |
-//! | `slow` | does not listen: it is killed when its time to stop is over |
-//! | `crash` | ends by itself with code 1 |
-//! | `job` | ends by itself with code 0 |
-//! | `greedy` | takes more memory than it may have |
-//! | `missing` | is in no registry |
+//! | `web` | exits with code 143 as soon as it is stopped |
+//! | `slow` | ignores SIGTERM and is killed after the grace period |
+//! | `crash` | exits with code 1 |
+//! | `job` | exits with code 0 |
+//! | `greedy` | exceeds its memory limit |
+//! | `missing` | has no image in any registry |
 
-/// What an engine does, and what shows it.
+/// Each Docker behaviour, with the scenario that demonstrates it.
 pub const BEHAVIOURS: [(&str, &str); 48] = [
-    ("who is made does not run yet", "create a web; a is created"),
-    ("an image that nobody has makes no container", "create a missing = no image; a is gone"),
-    ("a name is given once", "create a web; create a web = name taken"),
-    ("a name is taken while its container runs", "create a web; start a; create a web = name taken; a is running"),
-    ("a name is taken by a container that ended", "create a job; start a; wait a; create a job = name taken"),
-    ("who is removed leaves its name", "create a web; remove a; create a job; a is created"),
-    ("a port counts from the start on, not before", "create a web 1/tcp; start a; create b web 1/tcp; b is created"),
-    ("a volume has to be there", "create a web volume v = no volume; a is gone"),
-    ("a volume that is there is taken", "volume v; create a web volume v; start a; a is running"),
+    ("a created container is not running", "create a web; a is created"),
+    ("create fails for a missing image", "create a missing = no image; a is gone"),
+    ("names are unique", "create a web; create a web = name taken"),
+    ("a running container holds its name", "create a web; start a; create a web = name taken; a is running"),
+    ("an exited container holds its name", "create a job; start a; wait a; create a job = name taken"),
+    ("remove frees the name", "create a web; remove a; create a job; a is created"),
+    ("ports are bound at start, not at create", "create a web 1/tcp; start a; create b web 1/tcp; b is created"),
+    ("create fails for a missing volume", "create a web volume v = no volume; a is gone"),
+    ("an existing volume can be mounted", "volume v; create a web volume v; start a; a is running"),
     (
-        "a volume can have two containers",
+        "two containers can share a volume",
         "volume v; create a web volume v; create b web volume v; start a; start b; b is running",
     ),
     (
         "a volume outlives its container",
         "volume v; create a web volume v; remove a; create b web volume v; b is created",
     ),
-    ("who was made can be started", "create a web; start a; a is running"),
-    ("to start who runs changes nothing", "create a web; start a; start a; a is running"),
-    ("who is not there cannot be started", "start a = no container"),
-    ("who ended can be started again", "create a job; start a; wait a; start a; a is running"),
-    ("who was stopped can be started again", "create a web; start a; stop a; start a; a is running"),
-    ("a port has one container", "create a web 1/tcp; create b web 1/tcp; start a; start b = port taken"),
+    ("a created container can be started", "create a web; start a; a is running"),
+    ("starting a running container is a no-op", "create a web; start a; start a; a is running"),
+    ("a missing container cannot be started", "start a = no container"),
+    ("an exited container can be restarted", "create a job; start a; wait a; start a; a is running"),
+    ("a stopped container can be restarted", "create a web; start a; stop a; start a; a is running"),
+    ("a TCP port is exclusive", "create a web 1/tcp; create b web 1/tcp; start a; start b = port taken"),
     (
-        "who was refused a port was never started",
+        "a port conflict leaves the container created",
         "create a web 1/tcp; create b web 1/tcp; start a; start b = port taken; b is created",
     ),
-    ("who never started has no port", "create a web 1/tcp; create b web 1/tcp; start b; b is running"),
+    ("a container that never started holds no port", "create a web 1/tcp; create b web 1/tcp; start b; b is running"),
     (
-        "who was stopped leaves its port",
+        "stop frees the port",
         "create a web 1/tcp; start a; stop a; create b web 1/tcp; start b; b is running",
     ),
-    ("who ended leaves its port", "create a job 1/tcp; start a; wait a; create b web 1/tcp; start b; b is running"),
+    ("exit frees the port", "create a job 1/tcp; start a; wait a; create b web 1/tcp; start b; b is running"),
     (
-        "who was killed leaves its port",
+        "kill frees the port",
         "create a web 1/tcp; start a; kill a; create b web 1/tcp; start b; b is running",
     ),
     (
-        "who was refused a port starts when it is free",
+        "start succeeds once the port is free",
         "create a web 1/tcp; create b web 1/tcp; start a; start b = port taken; stop a; start b; b is running",
     ),
     (
-        "who lost its port while it was stopped is refused",
+        "restart fails if the port was taken meanwhile",
         "create a web 1/tcp; start a; stop a; create b web 1/tcp; start b; start a = port taken; a is ended 143",
     ),
-    ("transports have ports of their own", "create a web 1/tcp; create b web 1/udp; start a; start b; b is running"),
+    ("TCP and UDP ports are independent", "create a web 1/tcp; create b web 1/udp; start a; start b; b is running"),
     (
-        "a port of datagrams has one container too",
+        "a UDP port is exclusive",
         "create a web 1/udp; create b web 1/udp; start a; start b = port taken",
     ),
     (
-        "a port for both is in the way of each",
+        "a port bound for both protocols conflicts with each",
         "create a web 1/udp,tcp; create b web 1/udp; start a; start b = port taken",
     ),
     (
-        "who is refused one port takes no other",
+        "a port conflict binds none of the other ports",
         "create a web 1/tcp; create b web 2/tcp 1/tcp; create c web 2/tcp; start a; start b = port taken; start c; c is running",
     ),
-    ("who listens ends when it is told to", "create a web; start a; stop a; a is ended 143"),
-    ("who does not listen is killed", "create a slow; start a; stop a; a is ended 137"),
-    ("to stop who never ran changes nothing", "create a web; stop a; a is created"),
-    ("to stop who ended changes nothing", "create a crash; start a; wait a; stop a; a is ended 1"),
-    ("to stop twice is to stop", "create a web; start a; stop a; stop a; a is ended 143"),
-    ("who is not there cannot be stopped", "stop a = no container"),
-    ("who runs is not removed", "create a web; start a; remove a = runs; a is running"),
-    ("who never ran is removed", "create a web; remove a; a is gone"),
-    ("who ended is removed", "create a crash; start a; wait a; remove a; a is gone"),
-    ("who was stopped is removed", "create a web; start a; stop a; remove a; a is gone"),
-    ("who is not there cannot be removed", "remove a = no container"),
-    ("who is removed cannot be started", "create a web; remove a; start a = no container"),
-    ("who is removed cannot be stopped", "create a web; remove a; stop a = no container"),
-    ("a failure is told by its code", "create a crash; start a; wait a; a is ended 1"),
-    ("success is told by its code", "create a job; start a; wait a; a is ended 0"),
-    ("who is killed has the code of its signal", "create a web; start a; kill a; a is ended 137"),
+    ("stop sends SIGTERM", "create a web; start a; stop a; a is ended 143"),
+    ("stop kills a container that ignores SIGTERM", "create a slow; start a; stop a; a is ended 137"),
+    ("stopping a created container is a no-op", "create a web; stop a; a is created"),
+    ("stopping an exited container is a no-op", "create a crash; start a; wait a; stop a; a is ended 1"),
+    ("stop is idempotent", "create a web; start a; stop a; stop a; a is ended 143"),
+    ("a missing container cannot be stopped", "stop a = no container"),
+    ("a running container cannot be removed", "create a web; start a; remove a = runs; a is running"),
+    ("a created container can be removed", "create a web; remove a; a is gone"),
+    ("an exited container can be removed", "create a crash; start a; wait a; remove a; a is gone"),
+    ("a stopped container can be removed", "create a web; start a; stop a; remove a; a is gone"),
+    ("a missing container cannot be removed", "remove a = no container"),
+    ("a removed container cannot be started", "create a web; remove a; start a = no container"),
+    ("a removed container cannot be stopped", "create a web; remove a; stop a = no container"),
+    ("a failure reports its exit code", "create a crash; start a; wait a; a is ended 1"),
+    ("success reports exit code 0", "create a job; start a; wait a; a is ended 0"),
+    ("a killed container reports the signal's exit code", "create a web; start a; kill a; a is ended 137"),
     (
-        "who wants too much memory is killed, and it is told",
+        "an OOM kill is reported",
         "create a greedy; start a; wait a; a is ended 137, out of memory",
     ),
-    ("what it ended with goes when it starts again", "create a slow; start a; kill a; start a; a is running"),
-    ("each end has its own code", "create a web; start a; kill a; start a; stop a; a is ended 143"),
+    ("restart clears the exit status", "create a slow; start a; kill a; start a; a is running"),
+    ("each exit reports its own code", "create a web; start a; kill a; start a; stop a; a is ended 143"),
     (
-        "who runs goes on when others end",
+        "containers exit independently",
         "create a web; create b job; start a; start b; wait b; remove b; a is running",
     ),
 ];
 
-/// An engine on which lines are tried.
+/// A Docker daemon that scenarios run against.
 pub trait Docker {
-    /// Does a step of this verb with a container; `rest`: what else stands there. Refused with a few words.
+    /// Performs `verb` on a container, with `rest` as arguments. An error is a short phrase.
     fn does(&mut self, verb: &str, name: &str, rest: &[&str]) -> Result<(), String>;
 
-    /// How a container stands.
+    /// Returns a container's state.
     fn shows(&mut self, name: &str) -> String;
 }
 
-/// Plays a line.
+/// Runs a scenario.
 ///
 /// # Errors
-/// What went otherwise.
+///
+/// Returns the first step with an unexpected result.
 pub fn play(engine: &mut impl Docker, line: &str) -> Result<(), String> {
     for step in line.split("; ") {
         let (wanted, found) = if let Some((name, state)) = step.split_once(" is ") {
@@ -122,7 +124,7 @@ pub fn play(engine: &mut impl Docker, line: &str) -> Result<(), String> {
         } else {
             let (act, refusal) = step.split_once(" = ").unwrap_or((step, "done"));
             let words: Vec<&str> = act.split(' ').collect();
-            let [verb, name, ref rest @ ..] = words[..] else { return Err(format!("'{step}' is no step")) };
+            let [verb, name, ref rest @ ..] = words[..] else { return Err(format!("invalid step '{step}'")) };
             (refusal, engine.does(verb, name, rest).err().unwrap_or_else(|| "done".to_owned()))
         };
         if found != wanted {
@@ -140,7 +142,6 @@ mod tests {
     use agent_core::Maker;
     use cluster::{ClusterId, InstanceId, Protocol, Resources};
 
-    /// The simulated engine.
     struct Simulated {
         engine: Engine,
         rng: Rng,
@@ -159,7 +160,7 @@ mod tests {
         }
     }
 
-    /// A volume by its name here.
+    /// Derives a volume id from its name in a scenario.
     fn volume(name: &str) -> InstanceId {
         InstanceId::derive(ClusterId(1), 1, name.bytes().map(u32::from).sum())
     }
@@ -209,7 +210,7 @@ mod tests {
                     };
                     self.engine.end(&name, code, oom).map(drop).ok_or(Trouble::NoContainer)
                 }
-                other => panic!("'{other}' is no verb"),
+                other => panic!("unknown operation '{other}'"),
             };
             done.map_err(|trouble| {
                 match trouble {
@@ -238,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn the_simulated_engine_does_as_engines_do() {
+    fn simulated_daemon_conforms() {
         let otherwise = BEHAVIOURS.iter().filter_map(|(what, line)| {
             let error = play(&mut Simulated::new(), line).err()?;
             Some(format!("{what}: {error}"))
@@ -247,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn what_goes_otherwise_is_told() {
+    fn reports_unexpected_result() {
         let told = play(&mut Simulated::new(), "create a web; start a; a is created");
         assert_eq!(told, Err("a is created: running".to_owned()));
     }

@@ -1,8 +1,8 @@
-//! Whatever comes is answered: what reads bytes of others, each with what must hold for any bytes.
+//! Fuzz targets for everything that parses external input.
 //!
-//! [`TARGETS`] is the list. A target returns, or it panics: then the bytes have shown a bug. `make fuzz` looks for such
-//! bytes, guided by which code they reach; `tests/corpus` has a folder for each target, with bytes that reach all that was
-//! reached so far and those that have shown a bug, and `tests/tests/corpus.rs` reads them each time.
+//! A target in [`TARGETS`] panics if its input exposes a bug. `make fuzz` runs coverage-guided fuzzing. `tests/corpus`
+//! has one directory per target, with inputs that preserve coverage or once exposed a bug, and `tests/tests/corpus.rs`
+//! replays them on every test run.
 
 mod definitions;
 mod engines;
@@ -13,61 +13,56 @@ mod log;
 mod server;
 mod texts;
 
-/// A reader of bytes, and what must hold.
+/// A fuzz target.
 #[derive(Clone, Copy, Debug)]
 pub struct Target {
-    /// The name by which it is called, and that of its folder.
+    /// The name of the target and of its corpus directory.
     pub name: &'static str,
-    /// Reads.
+    /// Runs the target on one input.
     pub read: fn(&[u8]),
 }
 
-/// All of them. Beside what is said of each, none panics, and none takes more time or memory than its bytes are worth.
+/// All targets. In addition to its own property, each must not panic or use time or memory out of proportion to its
+/// input.
 pub const TARGETS: [Target; 19] = [
-    // What users send.
-    // An app that is accepted is printed, and what is printed is that app again, without a warning.
+    // User input. An accepted app round-trips through serialization without warnings.
     target("app-json", definitions::app),
-    // The same of a pod.
+    // The same for a pod.
     target("pod-json", definitions::pod),
-    // A group that is accepted is there as it was sent, and putting back what is read changes nothing.
+    // An accepted group is stored as sent, and writing back what was read changes nothing.
     target("group-json", definitions::group),
-    // A change of an app, in either way of merging: the same once more changes nothing, nor does what is then read.
+    // With either merge mode, a patch is idempotent, and writing back the result changes nothing.
     target("patch", definitions::patch),
-    // Nodes are chosen by the constraints, and whatever waits for them says why.
+    // Placement follows the constraints, and a waiting app reports why.
     target("constraints", server::constraints),
-    // Who may see one group sees nothing of another one, and changes nothing there, however the path is written.
+    // A token scoped to one group cannot read or change another, however the path is encoded.
     target("path", server::path),
-    // Who comes back to a stream goes on behind the event that he names, or is told that he cannot.
+    // A stream resumes after the given event, or tells the client that it cannot.
     target("last-event-id", server::last_event_id),
-    // Requests one after another: each has an answer that is no fault of the server, and all members come to one state.
+    // No sequence of requests causes a server error, and all servers reach the same state.
     target("requests", server::requests),
-    // Ids, patterns, times, sizes, images and Docker's options: read twice they are the same, and what a command has of
-    // them is read from the log.
+    // Ids, patterns, times, sizes, images and Docker options round-trip, also through the log.
     target("texts", texts::all),
-    // An app file means the same in short forms and in Marathon's.
+    // An app file means the same in short form and in Marathon's format.
     target("app-file", files::app_file),
-    // What is made of that.
-    // Changes by users, agents and leaders: two members come to one state, one of them from its log and a snapshot, and
-    // what is promised of each entry holds.
+    // State machine. Two servers reach the same state from the same changes, one of them through the log and a
+    // snapshot, and every per-entry invariant holds.
     target("changes", history::changes),
-    // What members and agents send.
-    // Frames of raft's messages: what was taken and is sent again is the same.
+    // Input from servers and agents. Raft frames round-trip.
     target("raft-frames", link::frames),
-    // A member goes on, whatever another one says.
+    // A server survives any message from a peer.
     target("member", link::member),
-    // An agent changes nothing but what is on its own node.
+    // An agent can only change instances on its own node.
     target("agent", link::agent),
-    // What is on the disk.
-    // A log is refused, or opened; and what was opened once is opened again, the same.
+    // On-disk data. A log is either rejected or opens, and then reopens with the same content.
     target("log", log::segment),
-    // A command in the log, or one that another member passes on: read or refused, and then applied.
+    // A logged or forwarded command is either rejected or can be applied.
     target("log-entry", log::entry),
-    // A state that is read is written, and read the same.
+    // A snapshot that loads also round-trips.
     target("snapshot", log::snapshot),
-    // What runs beside an agent.
-    // Docker says anything, and no container is ended that nobody has ordered to end.
+    // The agent's dependencies. No Docker response makes the agent stop a container without a stop command.
     target("docker", engines::docker),
-    // Consul says anything, and others' entries are not touched.
+    // No Consul response makes the agent change entries that it does not own.
     target("consul", engines::consul),
 ];
 
@@ -76,7 +71,7 @@ const fn target(name: &'static str, read: fn(&[u8])) -> Target {
 }
 
 impl Target {
-    /// The one of this name.
+    /// Returns the target with this name.
     pub fn named(name: &str) -> Option<Self> {
         TARGETS.into_iter().find(|it| it.name == name)
     }

@@ -1,96 +1,96 @@
-//! Histories of what users see of apps, and whether they are linearizable: whether every answer was right at some moment
-//! between its question and itself (M. Herlihy and J. Wing, 1990). It knows nothing of clusters: whoever asks says so
-//! before he does, and says what he was told.
+//! A linearizability checker for app operations (M. Herlihy and J. Wing, 1990): each response must be correct at some
+//! instant between the request and the response. It knows nothing about clusters; callers record each request before
+//! sending it, and then its response.
 //!
-//! Each app is an object of its own, and a history is linearizable where that of each object is. The search is J. Wing's and
-//! C. Gong's as G. Lowe made it: at each answer the orders are looked for in which it is right, and of orders that come to
-//! the same only one is gone on with.
+//! Each app is checked separately, because a history is linearizable if each object's history is. The search is J. Wing
+//! and C. Gong's algorithm with G. Lowe's improvements: at each response it finds the orders that explain it, and keeps
+//! only one of any equivalent orders.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::{self, Write as _};
 
-/// What is asked of an app.
+/// An operation on an app.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Op {
-    /// Make it so, whether there is one or not.
+    /// Creates or replaces the app.
     Put {
-        /// By what the new definition is known again, such as an image or a label.
+        /// A value that identifies the new definition, such as an image or a label.
         mark: String,
-        /// With so many instances; none: as many as it has.
+        /// The instance count, or `None` to keep the current one.
         instances: Option<u32>,
     },
-    /// Change how many instances there are, and nothing else.
+    /// Changes only the instance count.
     Scale {
-        /// So many.
+        /// The new instance count.
         instances: u32,
     },
-    /// Delete it, also once more.
+    /// Deletes the app. Idempotent.
     Remove,
-    /// Read it.
+    /// Reads the app.
     Read,
 }
 
-/// What somebody was told.
+/// The result of an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Told {
-    /// It is done.
+    /// The write succeeded.
     Done {
-        /// The version that the app has now, where the answer names it.
+        /// The app's new version, if the response includes it.
         version: Option<String>,
     },
-    /// To a read: this is there.
+    /// A read returned this app.
     Is(App),
-    /// There is no such app.
+    /// The app does not exist.
     NoApp,
-    /// Nothing was changed, or nothing was read.
+    /// The operation failed without effect.
     Refused,
-    /// Nobody knows. It may have been done, or may be some time.
+    /// Indeterminate: the operation may have taken effect, or may do so later.
     Unknown,
 }
 
-/// An app, as far as it is known: nothing is known that nobody said.
+/// The known fields of an app. `None` means that no operation has revealed the field.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct App {
-    /// The mark of its definition.
+    /// The value that identifies its definition.
     pub mark: Option<String>,
-    /// How many instances it shall have.
+    /// Its desired instance count.
     pub instances: Option<u32>,
     /// Its version.
     pub version: Option<String>,
 }
 
-/// What was asked and answered, in the order in which it was.
+/// Requests and responses in real-time order.
 #[derive(Clone, Debug, Default)]
 pub struct History {
     calls: Vec<Call>,
     events: Vec<Event>,
 }
 
-/// What a history amounted to that is linearizable.
+/// Statistics of a linearizable history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Figures {
-    /// Apps that somebody asked for.
+    /// Distinct apps.
     pub apps: u64,
-    /// Writes that were answered.
+    /// Completed writes.
     pub writes: u64,
-    /// Reads that were answered.
+    /// Completed reads.
     pub reads: u64,
-    /// Writes of which nobody knows whether they were done.
+    /// Indeterminate writes.
     pub open: u64,
-    /// Apps with so much under way at once that the search was given up: of them nothing is known.
+    /// Apps that were left unchecked because they had too many concurrent operations.
     pub given_up: u64,
 }
 
-/// An answer that fits nowhere.
+/// A response that no linearization explains.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Counterexample {
     /// The app.
     pub app: String,
-    /// The answer, and what was asked and told before it.
+    /// The response and the events before it.
     pub how: String,
 }
 
-/// An answer is not right where it was tried.
+/// The response is wrong at this point of the order.
 struct Misfit;
 
 #[derive(Clone, Debug)]
@@ -106,44 +106,46 @@ enum Event {
     Answered(usize),
 }
 
-/// So many steps are tried for one answer: enough for eight writers at once, and for all that a world of hours has of changes
-/// of which nobody was told whether they were made.
+/// The search budget per response. It covers eight concurrent writers, and all the indeterminate writes of a simulation
+/// run of several hours.
 const STEPS_MAX: usize = 2_000_000;
 
-/// A counterexample tells so much of what was before it.
+/// The number of events that a counterexample shows.
 const LINES: usize = 16;
 
 impl History {
-    /// Takes note that somebody is about to ask. Returns the question's number, for [`History::returned`].
+    /// Records a request before it is sent. Returns its id for [`History::returned`].
     pub fn call(&mut self, app: &str, op: Op) -> usize {
         self.calls.push(Call { app: app.to_owned(), op, told: None });
         self.events.push(Event::Asked(self.calls.len() - 1));
         self.calls.len() - 1
     }
 
-    /// Takes note of an answer. Who never hears of one need not say so.
+    /// Records a response. Calling this is optional if none arrives.
     ///
     /// # Panics
-    /// If there is no such question.
+    ///
+    /// Panics if `id` is unknown.
     pub fn returned(&mut self, id: usize, told: Told) {
         self.calls[id].told = Some(told);
         self.events.push(Event::Answered(id));
     }
 
-    /// So many questions were asked.
+    /// Returns the number of requests.
     pub const fn len(&self) -> usize {
         self.calls.len()
     }
 
-    /// Whether nobody has asked anything.
+    /// Returns whether there are no requests.
     pub const fn is_empty(&self) -> bool {
         self.calls.is_empty()
     }
 
-    /// Whether each answer was right at some moment between its question and itself. Nothing was there at first.
+    /// Checks that the history is linearizable, starting with no apps.
     ///
     /// # Errors
-    /// The first answer that was not.
+    ///
+    /// Returns the first response that no linearization explains.
     pub fn check(&self) -> Result<Figures, Counterexample> {
         let mut apps: BTreeMap<&str, Vec<Event>> = BTreeMap::new();
         for event in &self.events {
@@ -171,7 +173,7 @@ impl History {
         Ok(figures)
     }
 
-    /// Checks one app: an error is the event that fits nowhere, or none where too much was under way.
+    /// Checks one app. The error is the index of the offending event, or `None` if the search budget ran out.
     fn check_one(&self, events: &[Event]) -> Result<(), Option<usize>> {
         let mut ways = Ways::default();
         ways.take(Way::default(), &self.calls);
@@ -192,7 +194,8 @@ impl History {
         Ok(())
     }
 
-    /// All that may be after the answer to a question; nothing where there is too much to look at.
+    /// Returns all configurations that are possible after the response to `id`, or `None` if the search budget runs
+    /// out.
     fn answer(&self, before: Ways, id: usize, under_way: &[usize]) -> Option<Ways> {
         let (mut after, mut seen, mut n_steps) = (Ways::default(), Ways::default(), 0);
         let mut next: VecDeque<Way> = before.into_iter().collect();
@@ -221,12 +224,12 @@ impl History {
     }
 
     fn tell(&self, events: &[Event]) -> String {
-        let mut text = "the last answer fits nowhere:".to_owned();
+        let mut text = "no linearization explains the last response:".to_owned();
         for event in events.iter().skip(events.len().saturating_sub(LINES)) {
-            // A string takes everything.
+            // Writing to a `String` cannot fail.
             let _ = match *event {
-                Event::Asked(id) => write!(text, "\n    {id} asks {:?}", self.calls[id].op),
-                Event::Answered(id) => write!(text, "\n    {id} is told {:?}", self.calls[id].told),
+                Event::Asked(id) => write!(text, "\n    {id} calls {:?}", self.calls[id].op),
+                Event::Answered(id) => write!(text, "\n    {id} returns {:?}", self.calls[id].told),
             };
         }
         text
@@ -234,17 +237,16 @@ impl History {
 }
 
 impl Call {
-    /// Whether it says anything, or may have done anything.
+    /// Returns whether the call observed or may have changed anything.
     fn counts(&self) -> bool {
         self.told != Some(Told::Refused) && !(self.op == Op::Read && self.is_open())
     }
 
-    /// Whether nobody knows what became of it.
     const fn is_open(&self) -> bool {
         matches!(self.told, None | Some(Told::Unknown))
     }
 
-    /// What it makes of what is there, if the answer to it is right then. What is not known yet may be anything.
+    /// Applies the call to `there`, or fails if that contradicts its response. Unknown fields match anything.
     fn does(&self, there: Option<&App>) -> Result<Option<App>, Misfit> {
         let version = match &self.told {
             Some(Told::Done { version }) => version.clone(),
@@ -260,7 +262,7 @@ impl Call {
                 let mark = there.ok_or(Misfit)?.mark.clone();
                 Ok(Some(App { mark, instances: Some(*instances), version }))
             }
-            // Who asks once more while it is on its way out is told that it is done, too.
+            // A repeated delete also succeeds while the app is being removed.
             (Op::Remove, _) => Ok(None),
             (Op::Read, Some(Told::Is(app))) => there.ok_or(Misfit)?.meets(app).map(Some),
             (Op::Read, _) => Err(Misfit),
@@ -269,7 +271,7 @@ impl Call {
 }
 
 impl App {
-    /// What is known after both were said of one app.
+    /// Merges two observations of one app, or fails if they conflict.
     fn meets(&self, other: &Self) -> Result<Self, Misfit> {
         fn both<T: Clone + PartialEq>(a: Option<&T>, b: Option<&T>) -> Result<Option<T>, Misfit> {
             if a.is_some() && b.is_some() && a != b { Err(Misfit) } else { Ok(a.or(b).cloned()) }
@@ -282,11 +284,11 @@ impl App {
     }
 }
 
-/// One order of what was asked so far, by what it comes to.
+/// The result of one ordering of the calls so far.
 #[derive(Clone, Debug, Default)]
 struct Way {
     app: Option<App>,
-    /// What was done already and is not answered yet.
+    /// Calls that have taken effect but not yet returned.
     done: BTreeSet<usize>,
 }
 
@@ -297,16 +299,15 @@ impl Way {
     }
 }
 
-/// What may be. Of two ways that differ only in what nobody waits for, the one that has done less can do all that the other
-/// can, and is kept.
+/// A set of possible configurations. If two differ only in indeterminate calls, the one that applied a subset of them
+/// subsumes the other.
 #[derive(Debug, Default)]
-struct Ways(BTreeMap<(Option<App>, Asked), Vec<Asked>>);
+struct Ways(BTreeMap<(Option<App>, CallIds), Vec<CallIds>>);
 
-/// Questions, by their numbers.
-type Asked = BTreeSet<usize>;
+type CallIds = BTreeSet<usize>;
 
 impl Ways {
-    /// Takes one in; whether it says anything new.
+    /// Adds a configuration. Returns false if an existing one subsumes it.
     fn take(&mut self, way: Way, calls: &[Call]) -> bool {
         let (open, awaited): (BTreeSet<usize>, _) = way.done.into_iter().partition(|it| calls[*it].is_open());
         let alike = self.0.entry((way.app, awaited)).or_default();

@@ -1,13 +1,13 @@
-//! Tests of the whole: a simulated world, the promises it is held to, and the faults planted to try them.
+//! Whole-system tests: a deterministic simulation, its invariant checkers, and the injected bugs that validate them.
 //!
-//! | read | to learn |
+//! | Module | Contents |
 //! |---|---|
-//! | [`sim`] | the world: members, agents, engines, users, a network and disks, from one seed |
-//! | [`engines`] | what a Docker engine does: the simulated one and the real one |
-//! | [`check`] | what is promised, one file each |
-//! | [`mutants`] | planted faults: what each promise's checker must find |
-//! | [`fuzz`] | what reads bytes of others, and what must hold for any bytes |
-//! | [`histories`] | whether what users were told is linearizable, in this world or in the real one |
+//! | [`sim`] | seeded simulation of servers, agents, Docker, users, network and disks |
+//! | [`engines`] | conformance suite for the simulated and the real Docker daemon |
+//! | [`check`] | invariant checkers |
+//! | [`mutants`] | injected bugs that the checkers must detect |
+//! | [`fuzz`] | fuzz targets |
+//! | [`histories`] | linearizability checker for simulated and real clusters |
 
 pub mod check;
 pub mod engines;

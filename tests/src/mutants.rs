@@ -1,13 +1,13 @@
-//! Planted faults: what a checker must find before its silence means anything.
+//! Injected bugs. A checker that reports nothing is only trustworthy if it detects these.
 //!
-//! None of them is in the program. Each is a wrapper in the simulated world: a state machine that does more or less
-//! than the real one, a disk that lies, a message changed on its way. `docs/reliability.md` lists which checker finds which.
+//! None of them is in the product. Each is a wrapper in the simulation, such as an altered state machine, a disk that
+//! skips syncs or a modified message. [`Mutant::ALL`] lists the checkers that detect each one.
 //!
-//! | read | to learn |
+//! | Module | Contents |
 //! |---|---|
-//! | `machine` | what is planted in the replicated machine and in plans |
-//! | `edits` | states that are not what they should be |
-//! | `volumes` | injected bugs in the handling of persistent volumes |
+//! | `machine` | bugs in the replicated state machine and in planning |
+//! | `edits` | helpers that corrupt a state |
+//! | `volumes` | bugs in the handling of persistent volumes |
 
 mod edits;
 mod machine;
@@ -17,54 +17,54 @@ pub use machine::{apply, by_wall_clock, view};
 
 use std::cell::Cell;
 
-/// One planted fault.
+/// An injected bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mutant {
-    /// Members promise before their disk has what they promise.
+    /// Servers acknowledge entries before syncing them to disk.
     AckBeforeSync,
-    /// The disk of one member says that it has synced, and has not.
+    /// One server's disk reports syncs that it did not perform.
     ForgetfulDisk,
-    /// Clients are told that a change is done when it was only proposed.
+    /// Changes are acknowledged when proposed instead of when committed.
     AckBeforeCommit,
-    /// One member passes over the stop steps of plans.
+    /// One server skips the stop steps of plans.
     DivergentApply,
-    /// Ports are free again as soon as an instance is told to end.
+    /// Ports are released as soon as an instance is told to stop.
     PortsFreedOnStop,
-    /// Plans book each node twice, and nobody checks again whether what they launch fits.
+    /// Plans see twice each node's capacity, and apply does not recheck it.
     NoFitCheck,
-    /// Plans replace all old instances at once, and nobody checks again whether enough are left.
+    /// Plans replace all old instances together, and apply does not recheck the minimum health.
     IgnoresMinHealth,
-    /// Plans come to all apps of a deployment at once, and nobody knows whose turn it is.
+    /// Plans update all apps of a deployment together, ignoring its steps.
     IgnoresOrder,
-    /// A leader that lost its office goes on planning with what it knew, and nobody counts again.
+    /// A deposed leader keeps planning from its stale state, and apply does not recheck counts.
     StaleLeader,
-    /// Agents take what they were not sent for what shall end.
+    /// Agents stop instances that an assignment message omits.
     StopsUnlisted,
-    /// Agents end everything when they hear nothing for a while.
+    /// Agents stop everything after losing contact for a while.
     StopsWhenCutOff,
-    /// Members begin a conversation with orders of the past, and agents obey them.
+    /// Servers start a session with old assignments, and agents apply them.
     ObeysOldGenerations,
-    /// Agents make two containers for one instance.
+    /// Agents create two containers for one instance.
     StartsTwins,
-    /// Agents say that a container is gone as soon as they were told to end it.
+    /// Agents report a container removed as soon as they are told to stop it.
     ClaimsRemoved,
-    /// Nodes that are silent are never given up.
+    /// Unresponsive nodes are never marked lost.
     NeverLosesNodes,
-    /// The leader's clock stands still: no delay ends by itself.
+    /// The leader's clock is frozen, so delays never expire.
     ForgetsDelays,
-    /// Agents speak about instances of others, and are believed.
+    /// Agents' reports about other nodes' instances are accepted.
     BelievesAnybody,
-    /// The moment on an entry may be earlier than the last one's, and is taken as it is.
+    /// An entry's cluster time may be earlier than the previous entry's.
     TimeGoesBack,
-    /// Members answer reads from what they have, without asking the others.
+    /// Servers serve reads from local state without confirming with a quorum.
     ReadsLocally,
     /// A command that was forwarded to a new leader is proposed twice.
     ProposesTwice,
-    /// A resident's place is free again as soon as it is told to end.
+    /// A reservation is released as soon as its instance is told to stop.
     PlacesFreedOnStop,
-    /// Places that wait for a successor are taken for places on the first node.
+    /// Idle reservations move to the first node.
     ForgetsHomes,
-    /// Agents destroy a volume with the container that had it.
+    /// Agents destroy a volume together with its container.
     DestroysVolumes,
     /// A replacement gets a spare volume instead of the volume of the instance that it replaces.
     TakesSpareVolume,
@@ -72,111 +72,111 @@ pub enum Mutant {
     SkipsRetention,
     /// A failed import destroys the app's old volumes.
     DropsFallbackVolumes,
-    /// Plans do not wait for new instances to be ready, and nobody checks that again.
+    /// Plans ignore readiness checks, and apply does not recheck them.
     IgnoresReadiness,
-    /// Delays and deadlines are counted by the latest time that any leader's wall clock ever showed.
+    /// Delays and deadlines use the highest wall-clock time that any leader has seen.
     CountsByWallClocks,
-    /// All that another member lacks is sent in one message, however much it is.
+    /// All entries that a follower lacks are sent in one message of unbounded size.
     SendsWithoutBound,
-    /// What failed to start on a node is forgotten at once.
+    /// Start failures on a node are not remembered.
     ForgetsFailures,
-    /// New instances count as soon as they serve.
+    /// New instances count as soon as they are healthy, without the minimum healthy time.
     CountsAtOnce,
-    /// Other health checks are told to all instances at once.
+    /// Changed health checks go to all instances together.
     EditsAllAtOnce,
-    /// A member that does not lead any more goes on answering the agents that it had.
+    /// A deposed leader keeps serving its agents.
     KeepsSessions,
-    /// A sign of life counts only once the node's registration is in the log.
+    /// Heartbeats count only after the node's registration is committed.
     HearsOnlyTheRegistered,
-    /// A member that does not lead passes no agent on to the leader.
+    /// Followers do not relay agents to the leader.
     NeverRelays,
-    /// A new leader gives nodes no longer to find it than they may be silent, and agents notice its silence after 5 s.
+    /// A new leader gives nodes only the heartbeat timeout to reconnect, while agents take 5 s to notice a dead leader.
     WaitsAsLongAsEver,
     /// All assignments of a node go out in one frame.
     AssignsInOneFrame,
-    /// A node is whoever has its name.
+    /// Nodes are identified by name.
     IdentityByName,
-    /// Agents do not say which of the processes with their identity they are.
+    /// Agents do not distinguish processes that share an identity.
     WelcomesCopies,
-    /// What nobody speaks of stays in Consul.
+    /// Orphans stay registered in Consul.
     KeepsOrphans,
-    /// Agents do not tell of what nobody speaks of.
+    /// Agents do not report orphans.
     HidesOrphans,
-    /// What a node has in Consul stays there under the name that the node had then.
+    /// A renamed node's Consul entries keep its old name.
     KeepsOldNames,
-    /// Agents remove what ended before what it left behind is kept.
+    /// Agents remove exited containers before saving their diagnostics.
     RemovesBeforeEvidence,
-    /// What is paused goes on.
+    /// Paused deployments continue.
     IgnoresPauses,
-    /// Members do not remember which orders they have carried out.
+    /// Servers forget idempotency keys.
     ForgetsOrders,
-    /// Whether an app has all that it shall have is noted once, and never again.
+    /// Whether an app has all its instances is recorded once and never updated.
     KeepsFirstStandings,
-    /// Whose change it is is forgotten on its way into the log.
+    /// A change loses its author on the way to the log.
     ForgetsWhoAsks,
-    /// Members answer reads with what they showed some time ago.
+    /// Servers serve reads from a stale cache.
     AnswersFromMemory,
-    /// Users are told another version than their change has made.
+    /// The response to a change has the wrong version.
     TellsTheWrongVersion,
-    /// Each member takes what its own clock shows for an entry's time.
+    /// Each server timestamps entries with its own clock.
     AppliesByItsOwnClock,
-    /// One member comes back from a power cut with an empty disk, and as who it was.
+    /// One server restarts after a power cut with an empty disk and its old identity.
     ComesBackEmpty,
-    /// Snapshots have the state of some entries before.
+    /// Snapshots contain the state of an earlier index.
     SnapshotsThePast,
-    /// Members forget at a power cut in which term they were, and for whom they voted.
+    /// Servers lose their term and vote in a power cut.
     ForgetsVotes,
-    /// Who comes as a member later is sent nothing.
+    /// Servers that join later receive nothing.
     IgnoresNewMembers,
-    /// Members tell agents that a report is in the log when they have only read it.
+    /// Servers acknowledge an agent's report before it is committed.
     AcksReportsAtOnce,
-    /// A leader does not hear of some of what happens.
+    /// The leader misses some events.
     LosesNews,
-    /// Agents are not told of some of what is new for them.
+    /// Some assignment updates are never sent.
     ForgetsToTell,
-    /// Some agents are sent what another node is to do.
+    /// Some agents receive another node's assignments.
     SendsToOthers,
-    /// Nodes are given up also when most of them fall silent at once.
+    /// Nodes are marked lost even when most become unresponsive together.
     IgnoresMassSilence,
-    /// A leader that stood still takes what it did not hear meanwhile for silence.
+    /// A leader counts the time that it was paused as missed heartbeats.
     CountsItsOwnPauses,
-    /// A leader writes also when there is nothing to write.
+    /// A leader writes entries while idle.
     WritesAtRest,
-    /// Agents take every instance that runs for a healthy one.
+    /// Agents report every running instance as healthy.
     BelievesEveryProbe,
-    /// An older wish reaches Consul after a newer one, and stays.
+    /// A stale update reaches Consul after a newer one and overwrites it.
     OldWishesWin,
-    /// Containers that somebody removed stay in the engine's list, and the agent asks no further.
+    /// Externally removed containers stay in Docker's list, and the agent trusts the list.
     ListsWhatIsGone,
-    /// Agents say that a volume is destroyed, and keep it.
+    /// Agents report a volume destroyed but keep it.
     KeepsVolumes,
-    /// A node that was closed for a time stays closed.
+    /// A timed cordon never expires.
     NeverOpensAgain,
-    /// Plans place on closed nodes, and nobody checks again.
+    /// Plans use cordoned nodes, and apply does not recheck cordons.
     PlacesOnClosedNodes,
-    /// Plans pass over constraints, and nobody checks them again.
+    /// Plans ignore constraints, and apply does not recheck them.
     IgnoresConstraints,
-    /// Changes are taken whatever was changed since their author looked.
+    /// Changes are accepted regardless of their expected version.
     IgnoresExpectations,
-    /// Every change takes over from deployments that hold its apps.
+    /// Every change is forced.
     TakesOverUnasked,
-    /// A kill ends one more instance than it names.
+    /// A kill stops one more instance than it names.
     KillsBystanders,
-    /// Of several apps that are put together the last is forgotten.
+    /// A multi-app change drops all apps but the first.
     HalfAnOrder,
-    /// An app that fails is launched again at once.
+    /// A failing app is relaunched without backoff.
     ForgetsBackoff,
-    /// A deployment without progress goes on for ever.
+    /// A stalled deployment never fails.
     NeverFails,
-    /// Locks do not end by themselves.
+    /// Locks never expire.
     KeepsLocks,
-    /// A host port stays taken when its instance is gone.
+    /// A host port stays reserved after its instance is removed.
     LeaksPorts,
-    /// Two apps get one service port.
+    /// Two apps get the same service port.
     GivesServicePortsTwice,
-    /// A leader raises the level of formats as soon as it reads them itself.
+    /// A leader raises the format version as soon as its own binary supports it.
     RisesAlone,
-    /// What users ask for is written though not all members read it.
+    /// User commands are written in a format that some servers cannot read.
     WritesAhead,
     /// A version is blocked only while its deployment lasts, so a failed migration ships with the next crash or scale.
     ForgetsFailedReleases,
@@ -187,8 +187,8 @@ pub enum Mutant {
 }
 
 impl Mutant {
-    /// All of them, each with the promises that it breaks, the one that it is planted for first, and with the world in which
-    /// it was found last: `sim --mutants` tells these anew.
+    /// Every bug, with the checkers that may detect it (the intended one first) and the seed that last did. `sim
+    /// --mutants` regenerates the seeds.
     pub const ALL: &'static [(Self, &'static [&'static str], u64)] = &[
         (Self::AckBeforeSync, &["agreement", "durability", "progress", "uniqueness"], 1),
         (Self::ForgetfulDisk, &["recovery", "agreement", "durability"], 1),
@@ -279,48 +279,48 @@ impl Mutant {
         matches!(self, Self::ForgetsFailedReleases | Self::RunsJobsForSecrets | Self::SharesHostnames)
     }
 
-    /// The mutant of that name, as `Debug` prints it.
+    /// Parses a name as `Debug` prints it.
     pub fn parse(name: &str) -> Option<Self> {
         Self::ALL.iter().map(|it| it.0).find(|it| format!("{it:?}") == name)
     }
 }
 
-/// So many worlds are played to find a planted fault; most show in the first.
+/// The number of seeds to try for each bug. Most show with the first.
 pub const SEEDS_PER_MUTANT: u64 = 40;
 
 thread_local! {
-    /// A world runs on one thread: what is planted in it, and which member's code runs.
+    /// A run stays on one thread. These hold its injected bug and the server whose code is running.
     static PLANTED: Cell<Option<Mutant>> = const { Cell::new(None) };
     static MEMBER: Cell<u64> = const { Cell::new(0) };
 }
 
-/// Plants a fault in the worlds of this thread.
+/// Sets the injected bug for the runs on this thread.
 pub fn plant(mutant: Option<Mutant>) {
     PLANTED.set(mutant);
 }
 
-/// Whether this one is planted.
+/// Returns whether this bug is injected.
 pub fn planted(mutant: Mutant) -> bool {
     PLANTED.get() == Some(mutant)
 }
 
-/// Whether any is.
+/// Returns whether any bug is injected.
 pub fn is_any_planted() -> bool {
     PLANTED.get().is_some()
 }
 
-/// Says whose code runs from now on.
+/// Sets the server whose code runs next.
 pub fn enter(member: u64) {
     MEMBER.set(member);
 }
 
-/// The member whose disks and machine are broken, where only one is.
+/// The server that single-server bugs affect.
 pub const BROKEN_MEMBER: u64 = 1;
 
-/// So many members found a cluster whose newcomers are ignored.
+/// The number of initial servers under [`Mutant::IgnoresNewMembers`].
 pub const FOUNDERS: u64 = 3;
 
-/// Whether this one is planted in the member whose code runs.
+/// Returns whether this bug is injected into the server whose code is running.
 pub fn planted_here(mutant: Mutant) -> bool {
     planted(mutant) && MEMBER.get() == BROKEN_MEMBER
 }

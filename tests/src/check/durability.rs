@@ -1,23 +1,24 @@
-//! Durability: what a client was told is done stays done, once, whatever crashes; what it was told is not done is not.
+//! Checks that an acknowledged change survives any crash and is applied once, and that a change reported as not applied
+//! never is.
 
 use super::{Check, Fact, Told};
 use cluster::{AppId, Applied, Command, Event, Expect, Outcome, Principal, State, Version};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The log as the first member applied it, and what clients were told of it.
+/// The log as first applied, and the responses that clients received.
 #[derive(Default)]
 pub(super) struct Durability {
-    /// Where each question was applied.
+    /// The log index of each request.
     applied: BTreeMap<String, u64>,
-    /// Every answer that promised something: index and name.
+    /// Acknowledged requests, by log index.
     promised: BTreeMap<u64, String>,
     denied: BTreeSet<String>,
-    /// The last accepted change of each app, with what it made of it: a version, or nothing.
+    /// The index of each app's last accepted change and the resulting version, or `None` if it removed the app.
     wanted: BTreeMap<AppId, (u64, Option<Version>)>,
 }
 
 impl Durability {
-    /// Every promised change is in the state.
+    /// Checks that the state contains every accepted change.
     fn holds(&self, member: u64, state: &State) -> Result<(), String> {
         for (app, (index, version)) in &self.wanted {
             if *index > state.index() {
@@ -26,7 +27,8 @@ impl Durability {
             let there = state.live_app(app).map(|it| it.current.version);
             if there != *version {
                 return Err(format!(
-                    "member {member} at {}: {app} is at {there:?}, its last change (at {index}) made it {version:?}",
+                    "server {member} at index {}: {app} is at {there:?}, but its last change (index {index}) set it \
+                     to {version:?}",
                     state.index()
                 ));
             }
@@ -51,11 +53,11 @@ impl Check for Durability {
                 if let Some(promise) = self.promised.get(&index)
                     && name != Some(promise)
                 {
-                    return Err(format!("at {index} is {:?}, promised was {promise}", taken.entry.principal));
+                    return Err(format!("entry {index} is from {:?}, but was acknowledged as {promise}", taken.entry.principal));
                 }
                 if let Some(name) = name {
                     if self.denied.contains(name) {
-                        return Err(format!("{name} was applied at {index}; its client was told that it was not"));
+                        return Err(format!("{name} was applied at {index}, but reported to its client as not applied"));
                     }
                     if let Some(before) = self.applied.insert(name.clone(), index) {
                         return Err(format!("{name} was applied twice: at {before} and at {index}"));
@@ -68,7 +70,7 @@ impl Check for Durability {
                     Command::RemoveApp { app, .. }
                     | Command::RestartApp { app, .. }
                     | Command::RestoreApp { app, .. } => vec![app],
-                    // These change apps that they do not name.
+                    // These can change apps that they do not name.
                     Command::RollBack { .. }
                     | Command::Cancel { .. }
                     | Command::Kill { .. }
@@ -77,7 +79,7 @@ impl Check for Durability {
                     | Command::ScaleGroup { .. }
                     | Command::RestoreGroup { .. }
                     | Command::RemoveGroup { .. } => taken.after.apps().map(|it| &it.id).collect(),
-                    // A deployment that failed may be rolled back.
+                    // A failed deployment may be rolled back.
                     Command::Execute { .. } if taken.result.as_ref().is_ok_and(rolls_back) => {
                         taken.after.apps().map(|it| &it.id).collect()
                     }
@@ -105,7 +107,7 @@ impl Check for Durability {
             }
             Fact::Answered { name, answer: Told::NotDone } => {
                 if let Some(index) = self.applied.get(*name) {
-                    return Err(format!("{name} was applied at {index}; its client was told that it was not"));
+                    return Err(format!("{name} was applied at {index}, but reported to its client as not applied"));
                 }
                 self.denied.insert((*name).to_owned());
                 Ok(())
@@ -115,7 +117,7 @@ impl Check for Durability {
                 for (member, state) in *states {
                     self.holds(*member, state)?;
                     if state.index() < newest {
-                        return Err(format!("member {member} is at {}, acknowledged was {newest}", state.index()));
+                        return Err(format!("server {member} is at index {}, behind the acknowledged index {newest}", state.index()));
                     }
                 }
                 Ok(())
@@ -125,7 +127,7 @@ impl Check for Durability {
     }
 }
 
-/// What was accepted is there as a whole.
+/// Checks that every accepted app was stored as submitted.
 fn whole(apps: &[(cluster::AppSpec, Expect)], after: &State) -> Result<(), String> {
     for (spec, _) in apps {
         let there = after.live_app(&spec.id).map(|it| &it.current.spec);
@@ -133,7 +135,7 @@ fn whole(apps: &[(cluster::AppSpec, Expect)], after: &State) -> Result<(), Strin
             it.instances == spec.instances && it.run.image == spec.run.image && it.policy == spec.policy
         });
         if !same {
-            return Err(format!("{} was accepted and is not as asked for: {there:?}", spec.id));
+            return Err(format!("{} was accepted but differs from the request: {there:?}", spec.id));
         }
     }
     Ok(())

@@ -1,18 +1,17 @@
-//! Evidence: a container that ran is removed only when what it left behind is safe, and where somebody asks why an
-//! instance failed it is there.
+//! Checks that a container that ran is removed only after its diagnostics are saved, and that the diagnostics a failure
+//! refers to exist.
 
 use super::{Check, Did, Fact};
 use cluster::{InstanceId, NodeId};
 use std::collections::BTreeSet;
 
-/// What ran, and what of it is safe.
 #[derive(Default)]
 pub(super) struct Evidence {
     /// Containers that ran, by node and name.
     ran: BTreeSet<(NodeId, String)>,
-    /// Those whose evidence was kept since they ran last.
+    /// Containers whose diagnostics were saved since they last ran.
     kept: BTreeSet<(NodeId, String)>,
-    /// Instances whose evidence was kept anywhere.
+    /// Instances with saved diagnostics on any node.
     known: BTreeSet<InstanceId>,
 }
 
@@ -26,8 +25,8 @@ impl Check for Evidence {
             Fact::Docker { node, did, .. } => {
                 let it = |name: &str| ((*node).clone(), name.to_owned());
                 match did {
-                    // An agent that is alone starts again what has ended, and may never learn that it ran once more: what is
-                    // known then is how it ended before.
+                    // A disconnected agent restarts exited containers and may never learn that one ran again. The
+                    // diagnostics of the earlier exit then count.
                     Did::Started(_, id) if self.known.contains(id) => {}
                     Did::Started(name, _) => {
                         self.ran.insert(it(name));
@@ -40,7 +39,7 @@ impl Check for Evidence {
                     Did::Removed(name, _) => {
                         let (ran, kept) = (self.ran.remove(&it(name)), self.kept.remove(&it(name)));
                         if ran && !kept {
-                            return Err(format!("{node}: {name} was removed, and what it left behind was not kept"));
+                            return Err(format!("{node}: {name} was removed without saving its diagnostics"));
                         }
                     }
                     _ => {}
@@ -50,7 +49,7 @@ impl Check for Evidence {
                 let failures = taken.after.apps().filter_map(|it| it.last_failure.as_ref());
                 for failure in failures {
                     if failure.evidence.is_some() && !self.known.contains(&failure.instance) {
-                        return Err(format!("instance {} has evidence that nobody kept", failure.instance));
+                        return Err(format!("instance {} refers to diagnostics that were never saved", failure.instance));
                     }
                 }
             }

@@ -1,10 +1,10 @@
-//! Formats: while members are of several versions none is given an entry or a state that its program does not read.
+//! Checks that in a mixed-version cluster no server receives an entry or snapshot that its binary cannot read.
 
 use super::{Check, Fact};
 use cluster::State;
 use std::collections::BTreeMap;
 
-/// Knows what each member's program reads, whatever it has said.
+/// The format version that each server's binary really supports, regardless of what it announced.
 #[derive(Default)]
 pub(super) struct Formats {
     reads: BTreeMap<u64, u32>,
@@ -33,10 +33,10 @@ impl Check for Formats {
 impl Formats {
     fn is_read(&self, member: u64, level: u32, state: &State) -> Result<(), String> {
         let reads = self.reads[&member];
-        // Nobody waits for one that was removed.
+        // Removed servers do not hold back the format version.
         if level <= reads || state.is_former_member(member) {
             return Ok(());
         }
-        Err(format!("member {member} reads formats up to level {reads}, and has {level} at entry {}", state.index()))
+        Err(format!("server {member} supports format version {reads}, but has version {level} at entry {}", state.index()))
     }
 }

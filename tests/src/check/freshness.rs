@@ -1,8 +1,8 @@
-//! Freshness: a read shows everything that anybody had been told was done before it was asked.
+//! Checks that a read reflects every write that was acknowledged before it started.
 
 use super::{Check, Fact};
 
-/// Needs no memory: the world knows what was told when.
+/// Stateless: the simulation tracks acknowledgements.
 #[derive(Default)]
 pub(super) struct Freshness;
 
@@ -14,7 +14,7 @@ impl Check for Freshness {
     fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
         match fact {
             Fact::Read { member, known, seen, .. } if seen < known => {
-                Err(format!("member {member} answered as of {seen}; {known} had been acknowledged before"))
+                Err(format!("server {member} served a read at index {seen}, but {known} was already acknowledged"))
             }
             _ => Ok(()),
         }

@@ -1,32 +1,32 @@
-//! Haste: an app whose instances fail one after the other is launched again ever later, as it asks for.
+//! Checks that an app whose instances keep failing is relaunched with its configured backoff.
 
 use super::{Check, Fact};
 use crate::sim::machine::Taken;
 use cluster::{AppId, Command, Condition, EndKind, Event, Goal, InstanceId, State, StopReason};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What is known of each app's failures.
+/// The failure history of each app.
 #[derive(Default)]
 pub(super) struct Haste {
     failures: BTreeMap<AppId, Failures>,
-    /// Since when there is anything to know.
+    /// The cluster time at which the history was last reset.
     since: u64,
 }
 
-/// Failures in a row.
+/// Consecutive failures of one app.
 #[derive(Default)]
 struct Failures {
     delay_ms: u64,
     last_at: u64,
-    /// When the last one failed that is older than all that is known.
+    /// The time of the last failure of an instance that predates the history.
     older_failed_at: u64,
-    /// No launch before that.
+    /// The earliest allowed launch.
     until: u64,
-    /// So many plans have not waited, one after the other.
+    /// Consecutive plans that launched too early.
     n_hasty: u32,
 }
 
-/// A plan may have been on its way when a failure was heard of. That happens once, or twice.
+/// Early launches to tolerate, because a plan may already be in flight when a failure is reported.
 const BY_CHANCE: u32 = 3;
 
 impl Check for Haste {
@@ -36,7 +36,7 @@ impl Check for Haste {
 
     fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
         let Fact::Applied { first: true, taken, .. } = fact else { return Ok(()) };
-        // A version has not failed yet when its turn comes, which may be long after its deployment began.
+        // A version has no failures when its step starts, which may be long after its deployment started.
         let is_held = |state: &State, app: &AppId| state.app(app).is_some_and(|it| it.held.is_some());
         self.failures.retain(|app, _| !is_held(&taken.before, app) || is_held(&taken.after, app));
         match &taken.entry.command {
@@ -51,18 +51,18 @@ impl Check for Haste {
                     match event {
                         Event::InstanceLaunched { instance } => drop(launched.insert(&instance.app)),
                         Event::InstanceStopping { instance } => stopped.push(instance.id),
-                        // What is rolled back to has not failed.
+                        // The rollback target has no failures.
                         Event::DeploymentEnded { .. } | Event::DeploymentStarted { .. } => self.begin_anew(taken),
                         _ => {}
                     }
                 }
                 launched.into_iter().try_for_each(|app| self.launched(taken, app))?;
-                // A plan does not wait for what it finds out itself.
+                // Failures that a plan detects itself do not delay its own launches.
                 for it in stopped {
                     self.note(taken, it);
                 }
             }
-            // Whoever changes something may want to see it at once.
+            // A user's change resets the backoff.
             it if it.is_a_users() => self.begin_anew(taken),
             _ => {}
         }
@@ -88,19 +88,19 @@ impl Haste {
         let (policy, now) = (&app.current.spec.policy, taken.after.moment().0);
         let launched = after.launched.0;
         let known = self.failures.entry(app.id.clone()).or_default();
-        // Of an older one it is not known whether it was one of several that something took with it, and so neither of those
-        // that were launched before it failed.
+        // An instance that predates the history may be part of a correlated failure, and so may any instance launched
+        // before it failed.
         if launched <= self.since {
             known.older_failed_at = now;
         }
         if launched <= known.older_failed_at {
             return;
         }
-        // One of several: no try of its own.
+        // Part of a correlated failure, so not a separate attempt.
         if known.delay_ms > 0 && launched <= known.last_at && now > launched + known.delay_ms {
             return;
         }
-        // Taken by its machine, or by somebody, after it had lived for longer than any delay: no try at all.
+        // A container that vanished after outliving the delay is not a failed attempt.
         let has_vanished = matches!(&after.condition, Condition::Ended(end) if end.kind == EndKind::Vanished);
         if has_vanished && now > launched + known.delay_ms.max(policy.backoff_ms) {
             return;
@@ -117,7 +117,7 @@ impl Haste {
         let now = taken.after.moment().0;
         known.n_hasty = if now < known.until { known.n_hasty + 1 } else { 0 };
         if known.n_hasty > BY_CHANCE {
-            return Err(format!("{app} is launched again and again, now {} ms before its time", known.until - now));
+            return Err(format!("{app} repeatedly launches during its backoff, this time {} ms early", known.until - now));
         }
         Ok(())
     }

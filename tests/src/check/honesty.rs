@@ -1,17 +1,16 @@
-//! Honesty: a running container is ended only where the cluster said so, and called removed only when it is gone,
-//! and healthy only when it is.
+//! Checks that a running container is stopped only on the cluster's command, and that an instance is reported removed
+//! or healthy only if it is.
 
 use super::{Check, Did, Fact, is_checked};
 use cluster::{Command, Event, Health, InstanceId, State};
 use model::protocol::Seen;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// All orders, and all containers.
 #[derive(Default)]
 pub(super) struct Honesty {
-    /// Instances that some entry told to end.
+    /// Instances that a log entry told to stop.
     ordered: BTreeSet<InstanceId>,
-    /// Containers that exist, by instance.
+    /// Existing containers, by instance.
     there: BTreeMap<InstanceId, BTreeSet<String>>,
 }
 
@@ -39,12 +38,12 @@ impl Check for Honesty {
             }
             Fact::Docker { node, did, engine } => match did {
                 Did::Stopped(name, id) if !self.ordered.contains(id) => {
-                    return Err(format!("{node}: {name} was stopped, and nobody had ordered it"));
+                    return Err(format!("{node}: {name} was stopped without a stop command"));
                 }
                 Did::Created(name, id) => drop(self.there.entry(*id).or_default().insert((*name).to_owned())),
                 Did::Removed(name, id) => drop(self.there.entry(*id).or_default().remove(*name)),
                 _ => {
-                    // Somebody else may have removed containers meanwhile.
+                    // The containers may have been removed externally since.
                     let _ = engine;
                 }
             },
@@ -54,13 +53,13 @@ impl Check for Honesty {
     }
 }
 
-/// An instance that passes no health check is not called healthy.
+/// Checks that an instance that fails its health checks is not reported healthy.
 fn is_well(state: &State, id: InstanceId) -> Result<(), String> {
     let Some(instance) = state.instance(id).filter(|it| it.health == Health::Healthy) else { return Ok(()) };
     let Some(app) = state.app(&instance.app) else { return Ok(()) };
     let image = app.versions.get(&instance.run).map(|it| &it.spec.run.image);
     if is_checked(app, instance) && image.is_some_and(|it| it.starts_with("sick:")) {
-        return Err(format!("instance {id} of {} is called healthy, and passes no check", instance.app));
+        return Err(format!("instance {id} of {} is reported healthy but passes no check", instance.app));
     }
     Ok(())
 }
@@ -70,7 +69,7 @@ impl Honesty {
         let said = matches!(command, Command::Report { observations, .. }
             if observations.iter().any(|it| it.instance == id && it.seen == Seen::Removed));
         match self.there.get(&id).and_then(|it| it.first()) {
-            Some(name) if said => Err(format!("instance {id} was called removed while its container {name} exists")),
+            Some(name) if said => Err(format!("instance {id} was reported removed while its container {name} exists")),
             _ => Ok(()),
         }
     }

@@ -3,7 +3,7 @@
 use super::{Check, Fact};
 use cluster::{Event, Instance, Network, State};
 
-/// Looks at each instance as it is launched.
+/// Stateless: checks each instance at launch.
 #[derive(Default)]
 pub(super) struct Hostnames;
 
@@ -20,7 +20,7 @@ impl Check for Hostnames {
             let Some(name) = dns_name(state, instance) else { continue };
             let mut others = state.instances().filter(|it| it.app != instance.app);
             if let Some(other) = others.find(|it| dns_name(state, it).as_ref() == Some(&name)) {
-                return Err(format!("{} and {} both answer to {name}", instance.app, other.app));
+                return Err(format!("{} and {} both have the DNS name {name}", instance.app, other.app));
             }
         }
         Ok(())

@@ -1,5 +1,8 @@
-//! Identity: a machine is one node, whatever it is called; of a directory that was copied neither side is taken in while
-//! both live; and a container that nobody speaks of is listed with its reason, out of Consul, and goes when it is told to.
+//! Checks node identity:
+//!
+//! - A host stays the same node when it is renamed.
+//! - If an agent's data directory is copied, both agents are rejected while both run.
+//! - An orphaned container is listed with its reason, deregistered from Consul, and removed on request.
 
 use super::{Check, Fact, home};
 use crate::sim::docker::{Engine, Phase};
@@ -9,23 +12,22 @@ use cluster::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Copies that live, and orphans that are to go.
 #[derive(Default)]
 pub(super) struct Identity {
     copied: Option<Pair>,
-    /// Orphans that somebody had removed.
+    /// Orphans whose removal was requested.
     doomed: BTreeSet<InstanceId>,
 }
 
-/// A machine whose directory was copied, and the one that has the copy.
+/// A host whose data directory was copied, and the host with the copy.
 struct Pair {
     original: usize,
     copy: usize,
-    /// By member and term: when it first said that there are two, and the newest connection then.
+    /// For each server and term: when it first detected the duplicate, and the newest connection at that time.
     refused: BTreeMap<(u64, u64), (u64, u64)>,
 }
 
-/// What a leader said to one of the two.
+/// A leader's decision on an agent's registration.
 struct Verdict<'a> {
     machine: usize,
     by: (u64, u64),
@@ -35,10 +37,10 @@ struct Verdict<'a> {
     refused: Option<&'a str>,
 }
 
-/// What is on its way to the other one arrives within this, milliseconds.
+/// The time within which the rejection reaches the other agent.
 const ON_ITS_WAY_MS: u64 = 1_000;
 
-/// What is healthy is found in Consul within this, milliseconds.
+/// The time within which a healthy instance is registered in Consul.
 const TO_CONSUL_MS: u64 = 1_000;
 
 impl Check for Identity {
@@ -62,7 +64,7 @@ impl Check for Identity {
                 let Some(pair) = self.copied.take() else { return Ok(()) };
                 match served_by.and_then(|it| pair.refused.get(&it)) {
                     Some((since, _)) if since + ON_ITS_WAY_MS < *at => Err(format!(
-                        "machine {} is served although its copy, machine {}, was refused for being one",
+                        "host {} is still connected although its copy, host {}, was rejected as a duplicate",
                         pair.original, pair.copy
                     )),
                     _ => Ok(()),
@@ -83,19 +85,19 @@ impl Pair {
         match it.refused {
             _ if it.machine != original && it.machine != copy => Ok(()),
             Some(reason) if !reason.contains("was copied") => {
-                Err(format!("machine {} was refused, and not for being one of two: {reason}", it.machine))
+                Err(format!("host {} was rejected for a reason other than being a duplicate: {reason}", it.machine))
             }
             Some(_) => {
                 self.refused.entry(it.by).or_insert((it.at, it.next_link));
                 Ok(())
             }
             None if it.machine == copy => {
-                Err(format!("machine {copy} was taken in with a copy of the directory of machine {original}"))
+                Err(format!("host {copy} was accepted with a copy of the data directory of host {original}"))
             }
             None => match self.refused.get(&it.by) {
-                // What was dialled before the copy came may still arrive.
+                // Connections opened before the copy appeared may still arrive.
                 Some((_, newest)) if it.link > *newest => Err(format!(
-                    "machine {original} was taken in by the member that had refused it for having a copy, {copy}"
+                    "host {original} was accepted by the server that had rejected it as a duplicate of {copy}"
                 )),
                 _ => Ok(()),
             },
@@ -110,7 +112,7 @@ impl Identity {
         }
         match &taken.entry.command {
             Command::RemoveOrphans { instances } => self.doomed.extend(instances),
-            // What was ordered for a node is forgotten with it; where it comes back, its orphans are found anew.
+            // Removing a node drops its pending orphan removals. If it rejoins, its orphans are detected again.
             Command::RemoveNode { node } => {
                 let forgotten = taken.before.node(node).map(|it| &it.orphans);
                 self.doomed.retain(|it| forgotten.is_none_or(|orphans| !orphans.contains_key(it)));
@@ -120,10 +122,10 @@ impl Identity {
                 let Some(before) = taken.before.nodes().map(|it| it.id()).find(same) else { return Ok(()) };
                 let (old, new) = (taken.before.node(before), taken.after.node(&node.id));
                 if taken.after.node(before).is_some() {
-                    return Err(format!("{} was taken in as another node than {before}", node.id));
+                    return Err(format!("{} was registered as a new node instead of renaming {before}", node.id));
                 }
                 if old.map(|it| &it.instances) != new.map(|it| &it.instances) {
-                    return Err(format!("{before} is called {} and has not the same instances", node.id));
+                    return Err(format!("{before} was renamed to {} and its instances changed", node.id));
                 }
             }
             _ => {}
@@ -132,44 +134,44 @@ impl Identity {
     }
 
     fn at_rest(&self, state: &State, node: &NodeId, engine: &Engine, now: Moment) -> Result<(), String> {
-        let Some(known) = state.node(node) else { return Err(format!("{node} is no node of the cluster")) };
+        let Some(known) = state.node(node) else { return Err(format!("{node} is not in the cluster")) };
         for (name, container) in &engine.containers {
             let id = container.instance;
             if let Some(instance) = state.instance(id) {
                 if instance.node != *node {
-                    return Err(format!("{node}: container {name} is of an instance of {}", instance.node));
+                    return Err(format!("{node}: container {name} belongs to an instance on {}", instance.node));
                 }
                 continue;
             }
             let Some(orphan) = known.orphans.get(&id) else {
-                return Err(format!("{node}: container {name} is of no instance, and nobody says so"));
+                return Err(format!("{node}: container {name} has no instance and is not listed as an orphan"));
             };
             let own = container.maker.agent == Some(known.description.agent);
             let reason = if own { OrphanReason::Forgotten } else { OrphanReason::NodeGone };
             let runs = container.phase == Phase::Running;
-            // Its agent may know itself by a newer name than the container does.
+            // The node may have been renamed since the container was created.
             let made_by = [&orphan.made_by, &container.maker.node].map(|it| home(&NodeId::new(it)).to_owned());
             if orphan.reason != reason || orphan.running != runs || made_by[0] != made_by[1] {
-                return Err(format!("{node}: container {name} is {container:?}, it is said to be {orphan:?}"));
+                return Err(format!("{node}: container {name} is {container:?}, but is reported as {orphan:?}"));
             }
             let is_booked = container.ports.iter().all(|(port, _)| known.ports.contains_key(port));
             if runs && !is_booked && state.level() >= cluster::state::level::FOOTPRINTS {
-                return Err(format!("{node}: orphan {name} has host ports {:?}, which are free", container.ports));
+                return Err(format!("{node}: orphan {name} uses host ports {:?}, which are not reserved", container.ports));
             }
             if self.doomed.contains(&id) {
-                return Err(format!("{node}: orphan {name} was to go and is still there"));
+                return Err(format!("{node}: orphan {name} still exists after its removal was requested"));
             }
         }
         let is_there = |id: &InstanceId| engine.containers.values().any(|it| it.instance == *id);
         if let Some(gone) = known.orphans.keys().find(|it| !is_there(it)) {
-            return Err(format!("{node}: the container of orphan {gone} is not there"));
+            return Err(format!("{node}: orphan {gone} has no container"));
         }
         for (id, (_, name)) in &engine.registered {
             if state.instance(*id).is_none_or(|it| it.node != *node) {
-                return Err(format!("{node}: {id} is found in Consul, and is no instance of this node"));
+                return Err(format!("{node}: {id} is registered in Consul but is not an instance on this node"));
             }
             if name != node {
-                return Err(format!("{node}: {id} is found in Consul under the name {name}"));
+                return Err(format!("{node}: {id} is registered in Consul under node name {name}"));
             }
         }
         let serves = |it: &&std::sync::Arc<Instance>| {
@@ -181,13 +183,13 @@ impl Identity {
                 && is_reached(state, it)
         };
         match state.instances().filter(serves).find(|it| engine.consul && !engine.registered.contains_key(&it.id)) {
-            Some(it) => Err(format!("{node}: {} is healthy and not found in Consul", it.id)),
+            Some(it) => Err(format!("{node}: {} is healthy but not registered in Consul", it.id)),
             None => Ok(()),
         }
     }
 }
 
-/// Whether the first port of an instance, if it has any, is one of its node's: others are found by no one.
+/// Returns whether the instance's first port, if any, is a host port. Otherwise it is not registered.
 fn is_reached(state: &State, instance: &Instance) -> bool {
     let app = state.app(&instance.app);
     let launched = app.and_then(|it| it.versions.get(&instance.run)).map(|it| &it.spec.run.ports);

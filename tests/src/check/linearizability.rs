@@ -1,5 +1,5 @@
-//! Linearizability: what users see of an app could have come of one app that changes step by step, in an order that agrees
-//! with who had his answer before somebody else asked. Judged by questions and answers alone, as on real servers.
+//! Checks that each app's history of requests and responses is linearizable. It uses the same black-box checker as the
+//! tests of real servers.
 
 use super::{Check, Fact, Told};
 use crate::histories::{self, Counterexample, Figures, History, Op};
@@ -7,13 +7,12 @@ use crate::sim::machine::Taken;
 use cluster::{AppId, Command, Rejected, State};
 use std::collections::BTreeMap;
 
-/// What was asked and told.
 #[derive(Default)]
 pub(super) struct Linearizability {
     history: History,
-    /// The questions that are open, by the name of the request; one for each app that it is about.
+    /// Open operations by request name, one for each app that the request touches.
     asked: BTreeMap<String, Vec<(AppId, usize)>>,
-    /// What the history amounted to when it had so many questions.
+    /// The cached result, with the history length that it is for.
     judged: Option<(usize, Result<Figures, Counterexample>)>,
 }
 
@@ -59,14 +58,13 @@ impl Linearizability {
         let judged = self.judged.take().filter(|it| it.0 == n);
         let (_, verdict) = self.judged.insert(judged.unwrap_or_else(|| (n, self.history.check())));
         match verdict {
-            Ok(it) if it.given_up > 0 => Err("too much was under way at once to be judged".to_owned()),
+            Ok(it) if it.given_up > 0 => Err("too many concurrent operations to check".to_owned()),
             Ok(_) => Ok(()),
             Err(it) => Err(it.to_string()),
         }
     }
 
-    /// Takes note of apps that were changed by what does not name them, such as a deployment that is rolled back: as if
-    /// somebody had asked for just that, and was told at once.
+    /// Records indirect changes, such as a rollback, as operations that complete immediately.
     fn others(&mut self, taken: &Taken) {
         let named = ops(&taken.entry.command);
         for app in taken.before.apps().chain(taken.after.apps()).map(|it| &it.id) {
@@ -84,7 +82,7 @@ impl Linearizability {
     }
 }
 
-/// What a command does to apps that it names.
+/// Returns a command's operations on the apps that it names.
 fn ops(command: &Command) -> Vec<(&AppId, Op)> {
     let put = |it: &cluster::AppSpec| Op::Put { mark: it.run.image.clone(), instances: Some(it.instances) };
     match command {
@@ -100,9 +98,9 @@ fn ops(command: &Command) -> Vec<(&AppId, Op)> {
 
 fn told(answer: &Told, app: &AppId, is_alone: bool) -> histories::Told {
     match answer {
-        // It was carried out when it came first.
+        // A retry; the first request applied the change.
         Told::Done(_, Ok(applied)) if applied.repeated => histories::Told::Refused,
-        // Of several apps one may have been so already, and keeps its version.
+        // In a multi-app request, an unchanged app keeps its version.
         Told::Done(_, Ok(applied)) => {
             histories::Told::Done { version: applied.version.filter(|_| is_alone).map(|it| it.0.to_string()) }
         }
@@ -112,7 +110,7 @@ fn told(answer: &Told, app: &AppId, is_alone: bool) -> histories::Told {
     }
 }
 
-/// What a user sees of an app.
+/// Returns the app as a user would read it.
 pub(crate) fn seen(state: &State, app: &AppId) -> Option<histories::App> {
     let current = &state.live_app(app)?.current;
     Some(histories::App {

@@ -1,5 +1,5 @@
-//! Locks: nobody changes what somebody else has locked, nobody gives what is pinned another definition, and nobody is kept
-//! out by what has ended.
+//! Checks that only its owner changes a locked path, that a pinned app keeps its definition, and that a released or
+//! expired lock blocks nothing.
 
 use super::{Check, Fact};
 use crate::sim::machine::Taken;
@@ -8,7 +8,7 @@ use cluster::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What is held, as of what users asked for and were told.
+/// The active locks and pins, derived from users' accepted commands.
 #[derive(Default)]
 pub(super) struct Locks {
     held: BTreeMap<LockId, Held>,
@@ -23,7 +23,7 @@ struct Held {
 }
 
 impl Held {
-    /// The apps that it holds, of those that there are or were.
+    /// Returns the apps that the lock covers in either state.
     fn apps<'a>(&'a self, states: [&'a State; 2]) -> BTreeSet<&'a AppId> {
         let all = states.into_iter().flat_map(State::apps).map(|it| &it.id);
         all.filter(|it| PathId::from(*it) == self.path || self.path.contains(it.as_str())).collect()
@@ -40,7 +40,7 @@ impl Check for Locks {
         let now = taken.after.moment().0;
         self.held.retain(|_, it| it.until.is_none_or(|until| now < until));
         if let Ok(applied) = &taken.result {
-            // What is gone has no definition to keep.
+            // Removing an app drops its pin.
             let gone = |it: &Event| if let Event::AppRemoved { app } = it { Some(PathId::from(app)) } else { None };
             let gone: Vec<PathId> = applied.events.iter().filter_map(gone).collect();
             self.held.retain(|_, it| !it.pins || !gone.contains(&it.path));
@@ -52,7 +52,7 @@ impl Check for Locks {
                 self.note(name, &taken.entry.command, applied, now)
             }
             Err(Rejected::Guarded(guard)) if !self.held.contains_key(&guard.lock.id) => {
-                Err(format!("{name} was kept out of {} by a lock that had ended: {guard}", guard.path))
+                Err(format!("{name} was blocked from {} by a lock that is no longer active: {guard}", guard.path))
             }
             Err(_) => Ok(()),
         }
@@ -60,7 +60,7 @@ impl Check for Locks {
 }
 
 impl Locks {
-    /// Whether what was held is as it was.
+    /// Checks that the entry left locked and pinned apps unchanged.
     fn keeps(&self, who: &str, taken: &Taken) -> Result<(), String> {
         let (before, after) = (&taken.before, &taken.after);
         let version = |state: &State, app: &AppId| state.live_app(app).map(|it| it.current.version);
@@ -73,13 +73,13 @@ impl Locks {
                     matches!(&taken.entry.command, Command::RestoreApp { app: it, pin: Some(_), .. } if it == app);
                 if held.pins && !repins && definition(before, app) != definition(after, app) {
                     return Err(format!(
-                        "{app} is pinned, and {who} gave it another definition: {:?}",
+                        "{app} is pinned, but {who} changed its definition: {:?}",
                         taken.entry.command
                     ));
                 }
                 if !held.pins && held.owner != who && version(before, app) != version(after, app) {
                     return Err(format!(
-                        "{app} is locked by {}, and {who} changed it: {:?}",
+                        "{app} is locked by {}, but {who} changed it: {:?}",
                         held.owner, taken.entry.command
                     ));
                 }
@@ -88,7 +88,7 @@ impl Locks {
         Ok(())
     }
 
-    /// Takes note of what is held from now on.
+    /// Updates the set of active locks.
     fn note(&mut self, who: &str, command: &Command, applied: &Applied, now: u64) -> Result<(), String> {
         let (path, terms, pins) = match command {
             Command::Lock { path, terms } => (path.clone(), terms, false),
@@ -96,13 +96,13 @@ impl Locks {
                 (PathId::from(app), terms, true)
             }
             Command::Unlock { lock, broken } => {
-                let was = self.held.remove(lock).ok_or_else(|| format!("{who} ended {lock}, which had ended"))?;
+                let was = self.held.remove(lock).ok_or_else(|| format!("{who} released {lock}, which was not active"))?;
                 let may = was.pins || was.owner == who || broken.is_some();
-                return if may { Ok(()) } else { Err(format!("{who} ended {was:?} without a word")) };
+                return if may { Ok(()) } else { Err(format!("{who} broke {was:?} without a reason")) };
             }
             _ => return Ok(()),
         };
-        let id = applied.lock.as_ref().ok_or_else(|| format!("{who} was told of no lock on {path}"))?.id;
+        let id = applied.lock.as_ref().ok_or_else(|| format!("the response to {who} has no lock on {path}"))?.id;
         if pins {
             self.held.retain(|_, it| !it.pins || it.path != path);
         }
@@ -112,7 +112,7 @@ impl Locks {
     }
 }
 
-/// When it ends by itself.
+/// Returns the expiry time, if any.
 fn until(terms: &LockTerms, pins: bool, now: u64) -> Option<u64> {
     let lasts = terms.for_ms.or((!pins).then_some(LOCK_MS));
     lasts.map(|it| now + it.min(LOCK_MS_MAX))

@@ -1,7 +1,7 @@
-//! What Ekiden promises, one file each, judged from outside.
+//! Invariant checkers, one per module.
 //!
-//! A checker sees [`Fact`]s and keeps its own small model; it uses none of the functions it judges. It is believed
-//! because [`crate::mutants`] plants a fault for each and the checker finds it.
+//! A checker observes [`Fact`]s and keeps its own small model; it never calls the code that it checks.
+//! [`crate::mutants`] validates the checkers by injecting bugs that they must detect.
 
 mod agreement;
 mod capacity;
@@ -44,202 +44,202 @@ use cluster::{
 use std::fmt;
 use std::ops::RangeInclusive;
 
-/// Something that happened in a world.
+/// An event in a simulation run.
 #[derive(Debug)]
 pub enum Fact<'a> {
-    /// A member started with what its disk held.
+    /// A server started from its disk.
     Started {
-        /// Which one.
+        /// The server's id.
         member: u64,
-        /// The level of formats that its program reads.
+        /// The highest format version that its binary supports.
         level: u32,
         /// Its state, as of its last snapshot.
         state: &'a State,
     },
-    /// A member applied an entry.
+    /// A server applied an entry.
     Applied {
-        /// Which one.
+        /// The server's id.
         member: u64,
-        /// Whether it is the first one to do so.
+        /// Whether it is the first server to apply this entry.
         first: bool,
-        /// The entry and both states.
+        /// The entry, with the states before and after.
         taken: &'a Taken,
-        /// How long the world has lived.
+        /// Simulated time since the run started.
         lived_ms: u64,
-        /// What wall clocks may have shown when it was proposed, where none was set wrongly for a while.
+        /// The range of wall-clock readings when it was proposed, unless a clock was recently skewed.
         wall: Option<RangeInclusive<u64>>,
     },
-    /// A member's state was replaced by a snapshot of the leader's.
+    /// A server installed a snapshot from the leader.
     Replaced {
-        /// Which one.
+        /// The server's id.
         member: u64,
         /// Its new state.
         state: &'a State,
     },
-    /// A client asks for something.
+    /// A client sent a command.
     Asked {
-        /// A name that nobody else has.
+        /// The request's unique name.
         name: &'a str,
-        /// What it asks for.
+        /// The command.
         command: &'a Command,
     },
-    /// A client got its answer.
+    /// A client received a response.
     Answered {
-        /// The name of the question.
+        /// The request's name.
         name: &'a str,
-        /// The answer.
+        /// The response.
         answer: &'a Told,
     },
-    /// A user asks what there is of an app.
+    /// A user started to read an app.
     AsksToRead {
-        /// A name that no other question has.
+        /// The request's unique name.
         name: &'a str,
-        /// Which app.
+        /// The app's id.
         app: &'a AppId,
     },
-    /// And is told.
+    /// A read completed.
     Read {
-        /// The name of the question.
+        /// The request's name.
         name: &'a str,
-        /// What he is told of the app; nothing: there is none.
+        /// The app as read, or `None` if it does not exist.
         there: &'a Option<histories::App>,
-        /// From which member.
+        /// The server that responded.
         member: u64,
-        /// The newest entry that somebody had heard was done when the question was asked.
+        /// The highest index acknowledged to any client when the read started.
         known: u64,
-        /// The newest entry that the answer contains.
+        /// The highest index that the response reflects.
         seen: u64,
     },
-    /// An agent took new assignments.
+    /// An agent accepted new assignments.
     Obeyed {
-        /// Where.
+        /// The agent's node.
         node: &'a NodeId,
-        /// How new they are.
+        /// The generation of the assignments.
         generation: u64,
     },
-    /// A leader wants a node to be given up.
+    /// A leader decided to mark a node lost.
     Judged {
-        /// Which one.
+        /// The node.
         node: &'a NodeId,
-        /// For how long it has led, and heard what it was told.
+        /// How long it has been the leader and able to receive heartbeats.
         listened_ms: u64,
-        /// So long a node may be silent.
+        /// The minimum heartbeat timeout.
         least_ms: u64,
     },
-    /// A node was given up.
+    /// A node was marked lost.
     GivenUp {
-        /// Which one.
+        /// The node.
         node: &'a NodeId,
-        /// For how long its agent could have reached the leader, directly or through another member.
+        /// How long its agent could have reached the leader, directly or through another server.
         reachable_ms: u64,
-        /// So long it may take to be heard of.
+        /// How long a reachable agent may need to deliver a heartbeat.
         allowed_ms: u64,
     },
-    /// An agent began to live by a copy of another one's directory.
+    /// An agent started with a copy of another agent's data directory.
     Copied {
-        /// The machine whose directory it was.
+        /// The host that the directory came from.
         original: usize,
-        /// The machine that has the copy.
+        /// The host with the copy.
         copy: usize,
     },
-    /// The agent on the copy is about to be stopped.
+    /// The agent with the copy is about to be stopped.
     CopyStops {
-        /// The member that serves the original now, if one does, and its term.
+        /// The server and term that the original agent is connected to, if any.
         served_by: Option<(u64, u64)>,
-        /// When.
+        /// The simulated time.
         at: u64,
     },
-    /// A leader took an agent in, or turned it away.
+    /// A leader accepted or rejected an agent.
     Verdict {
-        /// Whose agent.
+        /// The agent's host.
         machine: usize,
-        /// Which member, and in which term.
+        /// The server and its term.
         by: (u64, u64),
-        /// Over which connection; they are counted.
+        /// The connection's sequence number.
         link: u64,
-        /// The newest connection that anybody has made.
+        /// The sequence number of the newest connection.
         next_link: u64,
-        /// When.
+        /// The simulated time.
         at: u64,
-        /// Why it was turned away.
+        /// The reason, if it was rejected.
         refused: Option<&'a str>,
     },
-    /// Somebody sent a message to an agent.
+    /// A message was sent to an agent.
     Framed {
-        /// Its length.
+        /// The frame size.
         bytes: usize,
-        /// The longest that the other side takes.
+        /// The receiver's frame size limit.
         bytes_max: usize,
-        /// What it was.
+        /// The kind of message.
         what: &'a str,
     },
-    /// A container engine did as its agent asked, or refused.
+    /// A Docker daemon performed or rejected an agent's request.
     Docker {
-        /// Where.
+        /// The daemon's node.
         node: &'a NodeId,
-        /// What.
+        /// The action.
         did: Did<'a>,
-        /// The engine after it.
+        /// The daemon's state afterwards.
         engine: &'a Engine,
     },
-    /// Faults and requests ended long ago. Seen again and again until all is well or time is up.
+    /// Faults and requests have stopped. Emitted repeatedly until the cluster converges or time runs out.
     Calm {
-        /// How long ago.
+        /// Time since they stopped.
         since_ms: u64,
-        /// For how long all must be as wanted.
+        /// How long the cluster must stay converged.
         quiet_ms: u64,
-        /// Every member's state.
+        /// Every server's state.
         states: &'a [(u64, State)],
-        /// The engine of every node that is not gone for good.
+        /// The Docker daemon of every node that is not permanently gone.
         engines: &'a [(NodeId, Engine)],
-        /// The cluster's own time.
+        /// The cluster time.
         now: Moment,
     },
 }
 
-/// The machine that a node is: it is called `n0` at first, and `n0-1`, `n0-2` after that.
+/// Returns a node's host name. Renaming turns `n0` into `n0-1`, then `n0-2`.
 pub(crate) fn home(node: &NodeId) -> &str {
     node.as_str().split('-').next().unwrap_or_default()
 }
 
-/// What a client was told.
+/// The response that a client received.
 #[derive(Clone, Debug)]
 pub enum Told {
-    /// It is in the log at this index.
+    /// Committed at this index.
     Done(u64, Result<Applied, Rejected>),
     /// Nothing was changed.
     NotDone,
-    /// Nobody knows.
+    /// The outcome is unknown.
     Unknown,
 }
 
-/// What an engine did, to a container of this name, made for this instance.
+/// A Docker action, with the container name and instance where it has them.
 #[derive(Clone, Copy, Debug)]
 pub enum Did<'a> {
-    /// Made it.
+    /// The container was created.
     Created(&'a str, InstanceId),
-    /// Started it.
+    /// The container was started.
     Started(&'a str, InstanceId),
-    /// Ended it; it ran.
+    /// The running container was stopped.
     Stopped(&'a str, InstanceId),
-    /// What it left behind is safe: its agent has read and kept it.
+    /// The agent saved the container's diagnostics.
     Kept(&'a str, InstanceId),
-    /// Removed it.
+    /// The container was removed.
     Removed(&'a str, InstanceId),
-    /// Refused to start it.
+    /// The container failed to start.
     Refused(&'a str, InstanceId, &'a Trouble),
-    /// Made the volume of this reservation: its agent did.
+    /// The agent created this reservation's volume.
     MadeVolume(InstanceId),
-    /// Destroyed the volume of this reservation: its agent did.
+    /// The agent destroyed this reservation's volume.
     DestroyedVolume(InstanceId),
 }
 
-/// A promise that was broken.
+/// A violated invariant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// Which one.
+    /// The checker's name.
     pub promise: &'static str,
-    /// How.
+    /// What went wrong.
     pub how: String,
 }
 
@@ -249,16 +249,15 @@ impl fmt::Display for Violation {
     }
 }
 
-/// One promise.
+/// The checker of one invariant.
 trait Check {
-    /// Its name.
     fn name(&self) -> &'static str;
 
-    /// Looks at a fact; an error says how the promise was broken.
+    /// Observes an event. An error describes the violation.
     fn see(&mut self, fact: &Fact<'_>) -> Result<(), String>;
 }
 
-/// All promises, and what they know of one world.
+/// The checkers of one simulation run.
 pub struct Checks {
     checks: Vec<Box<dyn Check>>,
     violation: Option<Violation>,
@@ -271,7 +270,7 @@ impl Default for Checks {
 }
 
 impl Checks {
-    /// All of them, at the start of a world.
+    /// Creates the checkers for the default workload.
     pub fn new() -> Self {
         let checks: Vec<Box<dyn Check>> = vec![
             Box::<agreement::Agreement>::default(),
@@ -316,7 +315,7 @@ impl Checks {
         Self { checks, violation: None }
     }
 
-    /// Those that hold for any entries of a log, whatever else there is.
+    /// The checkers that apply to any sequence of log entries.
     pub(crate) fn of_entries() -> Self {
         let checks: Vec<Box<dyn Check>> = vec![
             Box::<uniqueness::Uniqueness>::default(),
@@ -333,7 +332,7 @@ impl Checks {
         Self { checks, violation: None }
     }
 
-    /// Shows a fact to all.
+    /// Passes an event to all checkers and records the first violation.
     pub fn see(&mut self, fact: &Fact<'_>) {
         for check in &mut self.checks {
             if self.violation.is_none()
@@ -344,7 +343,7 @@ impl Checks {
         }
     }
 
-    /// Shows that all is calm; whether every promise that needs time is kept by now.
+    /// Passes a quiescence event to all checkers. Fails if a liveness property does not hold yet.
     pub fn at_rest(&mut self, fact: &Fact<'_>) -> Result<(), Violation> {
         for check in &mut self.checks {
             check.see(fact).map_err(|how| Violation { promise: check.name(), how })?;
@@ -352,18 +351,18 @@ impl Checks {
         Ok(())
     }
 
-    /// Takes note of a fault that no checker can see: a part of the system gave up.
+    /// Records a failure that no checker can observe, such as a component giving up.
     pub fn fail(&mut self, promise: &'static str, how: String) {
         self.violation.get_or_insert(Violation { promise, how });
     }
 
-    /// The first broken promise.
+    /// Returns the first violation.
     pub const fn violation(&self) -> Option<&Violation> {
         self.violation.as_ref()
     }
 }
 
-/// What the app's instances are brought to: what it was, as long as its deployment has not come to it.
+/// Returns the version that the app converges to. That is the previous one until its deployment reaches it.
 fn aim(app: &App) -> Option<&AppVersion> {
     match &app.held {
         Some(held) => app.versions.get(&held.at?).map(AsRef::as_ref),
@@ -371,18 +370,18 @@ fn aim(app: &App) -> Option<&AppVersion> {
     }
 }
 
-/// How many instances the app shall have: as many as it had when its deployment was paused, or as that asks for.
+/// Returns the desired instance count, or the count at the time its deployment was paused.
 fn n_wanted(app: &App) -> u32 {
     app.held.and_then(|it| it.keeps).unwrap_or_else(|| aim(app).map_or(0, |it| it.spec.instances))
 }
 
-/// Whether instances of this definition have data that stays on their nodes.
+/// Returns whether the app has persistent volumes.
 fn is_resident(spec: &AppSpec) -> bool {
     spec.run.volumes.iter().any(|it| matches!(it, Volume::Persistent(_)))
 }
 
-/// Whether an instance is asked for its health: by what it is judged by, or else by the definition that it runs, not by
-/// one that it does not know.
+/// Returns whether an instance has health checks. Uses the version that its health is evaluated against, or else a
+/// version that it runs.
 fn is_checked(app: &App, instance: &Instance) -> bool {
     if let Some(judge) = app.versions.get(&instance.judged_by).filter(|it| it.run == instance.run) {
         return !judge.spec.policy.health_checks.is_empty();

@@ -1,5 +1,5 @@
-//! Monotony: index, the cluster's own time, versions, goals and conditions never go back, that time runs no faster than
-//! the world does, the calendar is right when clocks are, and no agent obeys what is older than what it obeyed.
+//! Checks that indexes, cluster time, versions, goals, conditions and assignment generations never go backwards. Also
+//! checks that cluster time runs no faster than simulated time, and that timestamps are right when the clocks are.
 
 use super::{Check, Fact, home};
 use crate::sim::machine::Taken;
@@ -7,7 +7,7 @@ use cluster::{Condition, Event, Goal, Moment, State, Version};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-/// How far everything has come.
+/// The highest values seen so far.
 #[derive(Default)]
 pub(super) struct Monotony {
     members: BTreeMap<u64, u64>,
@@ -35,14 +35,14 @@ impl Check for Monotony {
                 self.time(taken, *lived_ms, wall.as_ref())?;
                 onward(&taken.before, &taken.after)
             }
-            // Entries without a command, such as a leader's first, leave no trace in the state.
+            // Entries without a command, such as a leader's first, do not advance the state's index.
             Fact::Replaced { member, state } => {
                 self.forward(*member, state.index() + 1).map(|()| self.at(*member, state))
             }
             Fact::Obeyed { node, generation } => {
                 let newest = self.generations.entry(home(node).to_owned()).or_default();
                 if generation < newest {
-                    return Err(format!("{node} obeyed generation {generation} after {newest}"));
+                    return Err(format!("{node} applied generation {generation} after {newest}"));
                 }
                 *newest = *generation;
                 Ok(())
@@ -60,20 +60,20 @@ impl Monotony {
     fn time(&mut self, taken: &Taken, lived_ms: u64, wall: Option<&RangeInclusive<u64>>) -> Result<(), String> {
         let moment = taken.after.moment();
         if moment < self.moment {
-            return Err(format!("the cluster's time went back from {:?} to {moment:?}", self.moment));
+            return Err(format!("cluster time went back from {:?} to {moment:?}", self.moment));
         }
-        // It begins at 1.
+        // Cluster time starts at 1.
         if moment > Moment(lived_ms + 1) {
-            return Err(format!("the cluster's time is {moment:?} after {lived_ms} ms"));
+            return Err(format!("cluster time is {moment:?} after only {lived_ms} ms"));
         }
         self.moment = moment;
         if let Some(wall) = wall.filter(|it| !it.contains(&taken.entry.time.0)) {
-            return Err(format!("the calendar says {:?} when clocks show {wall:?}", taken.entry.time));
+            return Err(format!("entry has timestamp {:?}, but the wall clocks show {wall:?}", taken.entry.time));
         }
         for event in taken.result.iter().flat_map(|it| &it.events) {
             let Event::DeploymentStarted { deployment } = event else { continue };
             if deployment.version <= self.version {
-                return Err(format!("version {:?} was given after {:?}", deployment.version, self.version));
+                return Err(format!("version {:?} was issued after {:?}", deployment.version, self.version));
             }
             self.version = deployment.version;
         }
@@ -82,7 +82,7 @@ impl Monotony {
 
     fn forward(&mut self, member: u64, index: u64) -> Result<(), String> {
         match self.members.insert(member, index) {
-            Some(before) if before >= index => Err(format!("member {member} went from {before} to {index}")),
+            Some(before) if before >= index => Err(format!("server {member} went from index {before} to {index}")),
             _ => Ok(()),
         }
     }

@@ -1,13 +1,13 @@
-//! Order: a deployment comes to an app after those that it depends on, and touches nothing of it before.
+//! Checks that a deployment does not touch an app until its dependencies are done.
 
 use super::{Check, Fact};
 use cluster::{App, AppId, Change, Command, Deployment, DeploymentId, Event, Goal, PathId, State, StopReason};
 use std::collections::BTreeSet;
 
-/// Looks at each deployment as it begins, and at each executed plan.
+/// Checks each deployment when it starts, and each executed plan.
 #[derive(Default)]
 pub(super) struct Order {
-    /// Apps that were on their way when a deployment was taken over by another one: they go on.
+    /// Apps that were mid-update when their deployment was superseded. They may continue.
     under_way: BTreeSet<(DeploymentId, AppId)>,
 }
 
@@ -19,7 +19,7 @@ impl Check for Order {
     fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
         let Fact::Applied { first: true, taken, .. } = fact else { return Ok(()) };
         let events = taken.result.as_ref().map(|it| it.events.as_slice()).unwrap_or_default();
-        // To go back must be possible also where others have made a circle of what was there.
+        // A rollback must work even if later changes made the old dependencies cyclic.
         let goes_back = matches!(taken.entry.command, Command::RollBack { .. } | Command::Execute { .. });
         for event in events {
             match event {
@@ -36,12 +36,12 @@ impl Check for Order {
                         && Some(instance.version) == to(&taken.before, app)
                         && instance.run != run_before(&taken.before, app)
                     {
-                        return Err(format!("{} was launched anew before its turn", app.id));
+                        return Err(format!("{} launched its new version before its step", app.id));
                     }
                 }
                 Event::InstanceStopping { instance } if instance.goal == Goal::Stop(StopReason::Replaced) => {
                     if let Some(app) = self.waiting(&taken.before, &instance.app) {
-                        return Err(format!("{} was replaced before its turn", app.id));
+                        return Err(format!("{} was replaced before its step", app.id));
                     }
                 }
                 _ => {}
@@ -52,7 +52,7 @@ impl Check for Order {
 }
 
 impl Order {
-    /// The app, if its deployment is not done with something that comes before it.
+    /// Returns the app if an earlier step of its deployment is unfinished.
     fn waiting<'a>(&self, state: &'a State, app: &AppId) -> Option<&'a App> {
         let app = state.app(app)?;
         let id = app.deployment?;
@@ -62,7 +62,7 @@ impl Order {
         (!under_way && changes.values().any(|it| !it.settled && it.step < own)).then_some(app)
     }
 
-    /// Whether an app was on its way to the same version when a deployment took over.
+    /// Returns whether the app was already updating to the same version when its deployment was superseded.
     fn goes_on(&self, state: &State, app: &AppId, change: &Change) -> bool {
         let Some(record) = state.app(app) else { return false };
         let holder = record.deployment.and_then(|it| state.deployment(it));
@@ -81,7 +81,8 @@ fn run_before(state: &State, app: &App) -> cluster::Version {
     before.map_or(cluster::Timestamp(0), |it| it.run)
 }
 
-/// Whether each app's step is after those of all that it names, or a group around it does; a group is all in it.
+/// Checks that each app's step follows those of its own and its enclosing groups' dependencies. A dependency on a group
+/// covers all apps in it.
 fn sorted(state: &State, deployment: &Deployment) -> Result<(), String> {
     let there: BTreeSet<&AppId> = deployment.changes.iter().filter(|it| it.1.to.is_some()).map(|it| it.0).collect();
     for app in &there {
@@ -93,7 +94,7 @@ fn sorted(state: &State, deployment: &Deployment) -> Result<(), String> {
             let depends = named.iter().any(|it| it.as_str() == other.as_str() || it.contains(other.as_str()));
             let (own, others) = (deployment.changes[*app].step, deployment.changes[*other].step);
             if depends && others >= own {
-                return Err(format!("{app} is in step {own}, and {other}, which it depends on, in step {others}"));
+                return Err(format!("{app} is in step {own}, but its dependency {other} is in step {others}"));
             }
         }
     }

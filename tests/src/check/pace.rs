@@ -1,6 +1,9 @@
-//! Pace: an update never goes below its minimum health by its own doing, and never above its maximum. A new instance
-//! counts when it has lived for a while, or another one of its version has; a deployment is done with an app when all
-//! have. Other health checks are told to one that serves, and to the others when one has passed them.
+//! Checks that a rolling update never drops below its minimum health capacity voluntarily, and never exceeds its
+//! maximum capacity.
+//!
+//! A new instance counts once it, or another instance of its version, has passed the minimum healthy time. A deployment
+//! finishes an app once all its instances have. Changed health checks go to one healthy instance first, and to the rest
+//! after it passes them.
 
 use super::{Check, Fact, aim, is_checked, is_resident, n_wanted};
 use crate::sim::machine::Taken;
@@ -10,10 +13,10 @@ use cluster::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Counts before and after each executed plan.
+/// Compares instance counts before and after each executed plan.
 #[derive(Default)]
 pub(super) struct Pace {
-    /// Since when each instance has been running, healthy, ready, as its agent's reports came.
+    /// Since when each instance has been reported running, healthy and ready.
     since: BTreeMap<InstanceId, [Option<u64>; 3]>,
 }
 
@@ -70,7 +73,7 @@ impl Pace {
         }
     }
 
-    /// Whether an instance has been good for as long as a new one has to.
+    /// Returns whether an instance has passed the minimum healthy time.
     fn has_lived(&self, now: u64, state: &State, app: &App, instance: &Instance) -> bool {
         let Some([running, healthy, ready]) = self.since.get(&instance.id) else { return false };
         let asked = aim(app).is_some_and(|it| !it.spec.policy.readiness_checks.is_empty());
@@ -80,19 +83,20 @@ impl Pace {
     }
 
     fn all_have_lived(&self, taken: &Taken, app: &App) -> Result<(), String> {
-        // Those that the same plan ends, such as one that has ended by itself where none is wanted, are not waited for.
+        // Ignore instances that the same plan stops, such as an exited one of an app scaled to zero.
         let stays = |it: &Instance| taken.after.instance(it.id).is_some_and(|it| it.goal == Goal::Run);
         let of_app = taken.before.instances().filter(|it| app.instances.contains(&it.id) && stays(it));
         match of_app
             .into_iter()
             .find(|it| !app.removing && !self.has_lived(taken.after.moment().0, &taken.before, app, it))
         {
-            Some(it) => Err(format!("{}: its deployment is done, and {} has not lived for long", app.id, it.id)),
+            Some(it) => Err(format!("{}: deployment finished before {} passed the minimum healthy time", app.id, it.id)),
             None => Ok(()),
         }
     }
 
-    /// Whether an instance of what is aimed at has lived; those that a plan ends have proven it for that plan.
+    /// Returns whether any instance of the target version has passed the minimum healthy time, including ones that this
+    /// plan stops.
     fn is_proven(&self, now: u64, state: &State, app: &App) -> bool {
         let mut new = state.instances().filter(|it| app.instances.contains(&it.id) && is_new(app, it));
         new.any(|it| self.has_lived(now, state, app, it))
@@ -104,14 +108,14 @@ impl Pace {
         }
         let Some(aim) = aim(app) else { return Ok(()) };
         let (n, upgrade) = (u64::from(n_wanted(app)), aim.spec.policy.upgrade);
-        // Paused on its way to fewer instances, an app has more than anybody asks for.
+        // An app paused while scaling down has more instances than requested.
         let asked = n.min(u64::from(aim.spec.instances));
         let floor = (asked * u64::from(upgrade.min_health_ppm)).div_ceil(1_000_000);
         let ceiling = n + n * u64::from(upgrade.max_over_ppm) / 1_000_000;
         let (floor, ceiling) = match () {
-            // Data has one user at a time: the old one ends first.
+            // A volume has one user at a time, so the old instance stops first.
             () if is_resident(&aim.spec) => (floor.min(n.saturating_sub(1)), n),
-            // Where nothing could move, one more is allowed.
+            // Allow one extra instance if the update could not progress otherwise.
             () if ceiling <= floor => (floor, floor + 1),
             () => (floor, ceiling),
         };
@@ -129,7 +133,7 @@ impl Pace {
                 _ => {}
             }
         }
-        // What is left of a deleted app of the same name is not this one's.
+        // Exclude leftovers of a deleted app with the same id.
         let is_own =
             |state: &State, it: &Instance| state.app(&app.id).is_some_and(|app| app.instances.contains(&it.id));
         let of_app = |state: &State, which: &dyn Fn(&State, &Instance) -> bool| {
@@ -138,7 +142,7 @@ impl Pace {
         let serving = of_app(&taken.after, &|state, it| counts(proven, state, app, it));
         if spared > 0 && serving < floor {
             return Err(format!(
-                "{}: {spared} serving instances were stopped by choice, {serving} are left of at least {floor}",
+                "{}: {spared} healthy instances were stopped voluntarily, leaving {serving}; the minimum is {floor}",
                 app.id
             ));
         }
@@ -149,10 +153,10 @@ impl Pace {
             it.goal == Goal::Run && !has_ended(it) && !is_lost(state, it) && is_new(app, it) && !state.is_to_move(it)
         });
         if wanted > n {
-            return Err(format!("{}: {launched} were launched, {wanted} are there of {n} wanted", app.id));
+            return Err(format!("{}: launched {launched}, making {wanted} instances; {n} are desired", app.id));
         }
         let is_there = |state: &State, it: &Instance| !has_ended(it) && !is_lost(state, it);
-        // A deployment that the same plan has given up first replaces nothing any more: what is missing is launched.
+        // If the same plan expires the deployment, its launches only replace missing instances.
         let expires = |it: &Step| matches!(it, Step::Expire { deployment, .. } if Some(*deployment) == app.deployment);
         let is_given_up = matches!(&taken.entry.command, Command::Execute { steps } if steps.iter().any(expires))
             && taken.after.app(&app.id).is_some_and(|it| it.deployment.is_none());
@@ -165,13 +169,13 @@ impl Pace {
                 .any(|it| is_own(&taken.after, it) && is_there(&taken.after, it) && !is_new(app, it));
         let total = of_app(&taken.after, &is_there);
         if replaces && total > ceiling {
-            return Err(format!("{}: {launched} were launched, {total} exist of at most {ceiling}", app.id));
+            return Err(format!("{}: launched {launched}, making {total} instances; the maximum is {ceiling}", app.id));
         }
         Ok(())
     }
 }
 
-/// Whether other health checks were told to more instances that serve than to one, before one has passed them.
+/// Checks that changed health checks reach at most one healthy instance until one has passed them.
 fn edited(taken: &Taken) -> Result<(), String> {
     let mut told: BTreeMap<&str, Vec<&Instance>> = BTreeMap::new();
     for instance in taken.after.instances() {
@@ -185,23 +189,21 @@ fn edited(taken: &Taken) -> Result<(), String> {
         let serving = told.iter().filter(|it| is_up(&taken.after, app, it)).count();
         let asks = &aim.spec.policy.health_checks;
         let of_app = || taken.before.instances().filter(|it| app.instances.contains(&it.id) && is_new(app, it));
-        // Who follows it has passed it when it is judged by it, and good.
+        // An instance has passed the checks if it is healthy and evaluated against them.
         let has_passed =
             |it: &Instance| asked(app, it.judged_by).is_some_and(|it| it == asks) && is_up(&taken.before, app, it);
         let passed = of_app().any(|it| has_passed(it));
         if serving > 1 && !passed {
-            return Err(format!("{id}: {serving} that serve were told other health checks at once"));
+            return Err(format!("{id}: {serving} healthy instances received changed health checks at the same time"));
         }
     }
     Ok(())
 }
 
-/// What a version's health checks ask.
 fn asked(app: &App, version: Version) -> Option<&Vec<HealthCheck>> {
     app.versions.get(&version).map(|it| &it.spec.policy.health_checks)
 }
 
-/// Whether nothing forced the stop.
 const fn is_voluntary(instance: &Instance) -> bool {
     matches!(
         instance.goal,
@@ -209,17 +211,17 @@ const fn is_voluntary(instance: &Instance) -> bool {
     )
 }
 
-/// Whether an instance counts as serving.
+/// Returns whether an instance counts towards the minimum health capacity.
 fn counts(proven: bool, state: &State, app: &App, instance: &Instance) -> bool {
     let is_successor = app.deployment.is_some() && app.held.is_none() && is_new(app, instance);
     is_up(state, app, instance) && (!is_successor || (proven && instance.health != Health::Unhealthy))
 }
 
-/// Whether an instance serves: it runs, and is healthy and, as a successor, ready, as far as it is asked. The first
-/// failures of one that was healthy are forgiven.
+/// Returns whether an instance is running, healthy and, during an update, ready. Checks that it lacks count as passed,
+/// and so do failures below the threshold.
 fn is_up(state: &State, app: &App, instance: &Instance) -> bool {
     let checked = is_checked(app, instance);
-    // In an update a new one must also have said that it is ready.
+    // During an update, new instances must also be ready.
     let asked = app.deployment.is_some()
         && app.held.is_none()
         && is_new(app, instance)

@@ -1,16 +1,16 @@
-//! Pause: while a deployment is paused, nothing is launched or ended for its change, and nothing is missing for it.
+//! Checks that a paused deployment neither launches its new version nor stops or adds instances.
 
 use super::{Check, Fact};
 use crate::sim::machine::Taken;
 use cluster::{AppId, Command, Condition, DeploymentId, Event, Goal, State, StopReason};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How many instances each app had when its deployment was paused.
+/// Each app's instance count when its deployment was paused.
 #[derive(Default)]
 pub(super) struct Pause {
     kept: BTreeMap<(DeploymentId, AppId), usize>,
-    /// These had instances on a node that was drained: they move whatever is paused, and one too many ends where it is
-    /// thought better of.
+    /// Apps with instances on a drained node. These migrate even while paused, and the extra instance stops if the
+    /// drain is cancelled.
     moved: BTreeSet<AppId>,
 }
 
@@ -56,12 +56,12 @@ impl Pause {
                                 Goal::Stop(StopReason::Replaced | StopReason::Surplus | StopReason::Removed)
                             ) =>
                     {
-                        return Err(format!("{app}: {} was ended while {id} is paused", instance.id));
+                        return Err(format!("{app}: {} was stopped while {id} is paused", instance.id));
                     }
                     Event::InstanceLaunched { instance } if instance.app == *app => {
                         let there = wanted(&taken.after, app);
                         if there > *kept {
-                            return Err(format!("{app}: {there} are there of {kept} while {id} is paused"));
+                            return Err(format!("{app}: has {there} instances instead of {kept} while {id} is paused"));
                         }
                         let change = &taken.before.deployment(*id).and_then(|it| it.changes.get(app).cloned());
                         if change

@@ -1,5 +1,5 @@
-//! Progress: once faults have ended, everything wanted is there, healthy, and nothing else; every deployment has
-//! ended; and what cannot be there has a reason that is told.
+//! Checks liveness. Once faults stop, exactly the desired instances run and are healthy, and all deployments finish.
+//! Anything that cannot converge must report a reason.
 
 use super::{Check, Fact, aim, is_checked, is_resident};
 use crate::sim::client::WRONG_PATH;
@@ -10,17 +10,17 @@ use cluster::{
     Resources, State, Unreachable, Volume, WantedHostPort,
 };
 
-/// A deployment without progress until its deadline has failed within this, milliseconds.
+/// A stalled deployment must be marked failed within this time after its deadline.
 const LATE_MS: u64 = 10_000;
 
-/// Compares what was asked for with what runs.
+/// Compares the desired state with what runs.
 #[derive(Default)]
 pub(super) struct Progress {
-    /// The log's end when all was well, and for how long it has been.
+    /// The log index and time at which the cluster converged.
     rest: Option<(u64, u64)>,
 }
 
-/// Deadlines that are nearer than that may pass while all shall be quiet, and some time before.
+/// A deadline this close to the end of the quiet period may expire during it.
 const SOON_MS: u64 = 50_000;
 
 impl Check for Progress {
@@ -30,16 +30,16 @@ impl Check for Progress {
 
     fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
         let Fact::Calm { since_ms, quiet_ms, states, engines, now } = fact else { return Ok(()) };
-        let Some((_, state)) = states.first() else { return Err("no member is there".to_owned()) };
+        let Some((_, state)) = states.first() else { return Err("no server is running".to_owned()) };
         if let Some((member, other)) = states.iter().find(|it| it.1.index() != state.index()) {
             self.rest = None;
-            return Err(format!("member {member} is at {}, another one at {}", other.index(), state.index()));
+            return Err(format!("server {member} is at index {}, but another is at {}", other.index(), state.index()));
         }
         if let Err(how) = as_wanted(state, engines, *now) {
             self.rest = None;
             return Err(how);
         }
-        // A deployment that has little patience fails sooner or later, and tells so.
+        // A deployment with a short deadline will fail and write to the log.
         let impatient = state
             .deployments()
             .any(|it| it.is_active() && it.due().is_some_and(|at| at < now.plus_ms(quiet_ms + SOON_MS)));
@@ -47,14 +47,14 @@ impl Check for Progress {
         let troubled = impatient || state.apps().any(|it| waits(it));
         let (index, since) = *self.rest.get_or_insert((state.index(), *since_ms));
         if troubled {
-            // It is tried again and again, as it should be.
+            // Retries are expected to grow the log.
             return Ok(());
         }
         if index != state.index() {
             self.rest = None;
-            return Err(format!("all is as wanted, and still the log grew from {index} to {}", state.index()));
+            return Err(format!("the cluster has converged, but the log grew from {index} to {}", state.index()));
         }
-        if since_ms - since < *quiet_ms { Err("all is as wanted, but not long enough".to_owned()) } else { Ok(()) }
+        if since_ms - since < *quiet_ms { Err("the cluster has converged, but not for long enough".to_owned()) } else { Ok(()) }
     }
 }
 
@@ -70,24 +70,24 @@ fn as_wanted(state: &State, engines: &[(NodeId, Engine)], now: Moment) -> Result
     }
     for deployment in state.deployments().filter(|it| it.is_active()) {
         if deployment.paused.is_none() && deployment.due().is_some_and(|it| it.plus_ms(LATE_MS) < now) {
-            return Err(format!("deployment {} has failed, and nobody says so: {deployment:?}", deployment.id));
+            return Err(format!("deployment {} is past its deadline but not marked failed: {deployment:?}", deployment.id));
         }
         if deployment.paused.is_some() && !explain::deployment(state, deployment, now).is_empty() {
-            // Somebody has gone home without letting it go on.
+            // A user paused it and never resumed it.
             continue;
         }
         let open = deployment.changes.iter().filter(|(_, it)| !it.settled && it.step == deployment.step);
         let apps = open.filter_map(|(app, _)| state.app(app));
-        // An app that waits for a lost node, as it is told to, keeps its deployment waiting too.
+        // An app that is configured to wait for lost nodes blocks its deployment too.
         let waits = |it: &App| it.current.spec.policy.unreachable == Unreachable::Disabled;
         let any_lost = state.nodes().any(|it| it.status != NodeStatus::Ready);
         let excused =
             apps.into_iter().any(|it| !is_good(it) || has_no_room(state, engines, it) || (any_lost && waits(it)));
         if !excused {
-            return Err(format!("deployment {} has not ended: {deployment:?}", deployment.id));
+            return Err(format!("deployment {} has not finished: {deployment:?}", deployment.id));
         }
         if explain::deployment(state, deployment, now).is_empty() {
-            return Err(format!("deployment {} waits and gives no reason", deployment.id));
+            return Err(format!("deployment {} is waiting without a reported reason", deployment.id));
         }
     }
     engines.iter().try_for_each(|(node, engine)| engine_as_wanted(state, node, engine))
@@ -95,17 +95,17 @@ fn as_wanted(state: &State, engines: &[(NodeId, Engine)], now: Moment) -> Result
 
 fn app_as_wanted(state: &State, engines: &[(NodeId, Engine)], app: &App, now: Moment) -> Result<(), String> {
     if app.removing {
-        // Unless somebody has gone home without letting it go on.
+        // Removal may be pending in a deployment that was never resumed.
         let is_paused = app.deployment.and_then(|it| state.deployment(it)).is_some_and(|it| it.paused.is_some());
         return if is_paused { Ok(()) } else { Err(format!("{} is not removed yet", app.id)) };
     }
     if app.held.is_some() {
-        // Its deployment is judged by what it is busy with.
+        // The deployment's current step is checked instead.
         return Ok(());
     }
     let wanted = app.current.spec.instances as usize;
     let on_lost = |it: &Instance| state.node(&it.node).is_some_and(|it| it.status != NodeStatus::Ready);
-    // What nobody can reach waits for its node, and counts only where the app wants that.
+    // Unreachable instances count only if the app is configured to wait for their node.
     let waits_for_node = |it: &Instance| {
         on_lost(it) && app.current.spec.policy.unreachable == Unreachable::Disabled && it.goal == Goal::Run
     };
@@ -121,7 +121,7 @@ fn app_as_wanted(state: &State, engines: &[(NodeId, Engine)], app: &App, now: Mo
     if !is_good(app) {
         let trying = all.iter().any(|it| it.goal == Goal::Run);
         let reason = told.is_some() || !reasons.is_empty() || trying;
-        return if reason { Ok(()) } else { Err(format!("{} is stuck and gives no reason", app.id)) };
+        return if reason { Ok(()) } else { Err(format!("{} is stuck without a reported reason", app.id)) };
     }
     let is_tried = |it: &Instance| is_sick(engines, &it.node);
     let only_old_are_left = all
@@ -129,30 +129,30 @@ fn app_as_wanted(state: &State, engines: &[(NodeId, Engine)], app: &App, now: Mo
         .filter(|it| !waits_for_node(it) && !is_fine(app, it) && !is_tried(it))
         .all(|it| it.run != app.current.run);
     if all.iter().any(|it| waits_for_node(it)) && !reasons.is_empty() {
-        // An update waits for a successor on a lost node, because the app wants no other one.
+        // The update waits for a new instance on a lost node, because the app disables replacement.
         return Ok(());
     }
     if has_no_room(state, engines, app) && only_old_are_left {
         return if told.is_some() || all.iter().any(|it| is_tried(it)) {
             Ok(())
         } else {
-            Err(format!("{} has no room and does not say so", app.id))
+            Err(format!("{} fits on no node but does not report it", app.id))
         };
     }
     let all: Vec<_> = all.iter().map(|it| (it.id, &it.goal, &it.condition, it.health, &it.node, it.run)).collect();
-    Err(format!("{}: {fine} of {wanted} are fine, there are {all:?}; {told:?} {reasons:?}", app.id))
+    Err(format!("{}: {fine} of {wanted} instances are healthy: {all:?}; {told:?} {reasons:?}", app.id))
 }
 
 fn is_fine(app: &App, it: &Instance) -> bool {
     let checked = is_checked(app, it);
     it.goal == Goal::Run
         && it.condition == Condition::Running
-        // A cancelled update stays where it is.
+        // A cancelled update leaves old instances running.
         && (app.deployment.is_none() || it.run == app.current.run)
         && (!checked || it.health == Health::Healthy)
 }
 
-/// Whether its image lets it ever be as wanted, also that at which it waits for its turn.
+/// Returns whether the app can ever become healthy, both at its current version and at the one it waits at.
 fn is_good(app: &App) -> bool {
     let good = |it: &AppSpec| {
         let (image, asked) = (&it.run.image, !it.policy.readiness_checks.is_empty());
@@ -166,14 +166,14 @@ fn is_good(app: &App) -> bool {
     good(&app.current.spec) && aim(app).is_none_or(|it| good(&it.spec))
 }
 
-/// Whether no node that can start anything takes one more of its instances, found out one by one.
+/// Returns whether no working node can take another instance, by trying each node.
 fn has_no_room(state: &State, engines: &[(NodeId, Engine)], app: &App) -> bool {
     state
         .nodes()
         .all(|it| it.status != NodeStatus::Ready || is_sick(engines, it.id()) || !takes(state, engines, it, app))
 }
 
-/// Whether nothing ever starts on a node.
+/// Returns whether containers always fail to start on the node.
 fn is_sick(engines: &[(NodeId, Engine)], node: &NodeId) -> bool {
     engines.iter().any(|(it, engine)| it == node && engine.sick.is_some())
 }
@@ -243,11 +243,11 @@ fn takes(state: &State, engines: &[(NodeId, Engine)], node: &Node, app: &App) ->
             Operator::Unique => value.is_some() && same == 0,
             Operator::MaxPer => value.is_some() && same < it.value.as_deref().unwrap_or("0").parse().unwrap_or(0),
             Operator::Is => value == it.value.as_deref(),
-            // The workload uses no others.
+            // The workload uses no other operators.
             _ => true,
         }
     });
-    // Who comes back to its data is not asked once more whether it may be there.
+    // Constraints are not rechecked for an instance that returns to its volume.
     fits && ports && (constraints || comes_home)
 }
 
@@ -266,12 +266,12 @@ fn engine_as_wanted(state: &State, node: &NodeId, engine: &Engine) -> Result<(),
     }
     for (name, container) in &engine.containers {
         let Some(instance) = state.instance(container.instance) else {
-            // An orphan, if it is listed as one.
+            // An orphan. The identity checker verifies that it is listed.
             continue;
         };
         let good = state.app(&instance.app).is_some_and(|it| is_good(it));
         if good && instance.condition == Condition::Running && container.phase != Phase::Running {
-            return Err(format!("{node}: container {name} is {:?}, its instance runs", container.phase));
+            return Err(format!("{node}: container {name} is {:?}, but its instance is running", container.phase));
         }
     }
     for instance in state.instances().filter(|it| it.node == *node && it.condition == Condition::Running) {

@@ -1,4 +1,5 @@
-//! Residents: data stays where it is, has one user at a time, and goes only where somebody ordered that.
+//! Checks that a persistent volume stays on its node, has one user at a time, and is destroyed only when that is
+//! allowed.
 
 use super::{Check, Did, Fact, aim, home, is_resident, volumes};
 use crate::sim::docker::{Engine, Phase};
@@ -8,7 +9,7 @@ use cluster::{
 };
 use std::collections::BTreeMap;
 
-/// Every reservation there ever was.
+/// All reservations of the run.
 #[derive(Default)]
 pub(super) struct Residents {
     reservations: BTreeMap<InstanceId, Reservation>,
@@ -17,16 +18,16 @@ pub(super) struct Residents {
 struct Reservation {
     app: AppId,
     node: NodeId,
-    /// Who has it by the books: from its launch until its container is confirmed removed.
+    /// The instance that holds it, from launch until its container is confirmed removed.
     holder: Option<InstanceId>,
-    /// Its data may be destroyed: a user ordered it, its retention time is over, or no container ever started with it.
+    /// The data may be destroyed: a user requested it, its retention expired, or no container ever started with it.
     given_up: bool,
     /// Since when it belongs to no app, in cluster time.
     retained_at: Option<u64>,
-    /// A start failed before anything had run with it: it may go, and need not.
+    /// A start failed before any container used it, so destroying it is optional.
     unused: bool,
     made: bool,
-    /// Its node was forgotten, with whatever it had.
+    /// Its node was removed from the cluster.
     forgotten: bool,
     /// A container has run with it.
     ran: bool,
@@ -128,7 +129,7 @@ impl Residents {
         if it.given_up {
             Ok(())
         } else {
-            Err(format!("volume {} is to be destroyed without an order or expiry", now.id))
+            Err(format!("volume {} is marked for destruction without a request or expiry", now.id))
         }
     }
 
@@ -137,27 +138,27 @@ impl Residents {
         let id = instance.id;
         let Some(reservation) = instance.reservation else {
             let stays = is_resident(wanted);
-            return if stays { Err(format!("resident {id} was launched without a place")) } else { Ok(()) };
+            return if stays { Err(format!("resident instance {id} was launched without a reservation")) } else { Ok(()) };
         };
         let own = self.reservations.values().filter(|it| it.app == instance.app && !it.given_up).count();
-        // With spare and retained volumes, the `volumes` checker judges which one an instance gets.
+        // With spare and retained volumes, the `volumes` checker verifies which one an instance gets.
         let counts_all = before.level() < volumes::LEVEL;
         match self.reservations.get_mut(&reservation) {
             None if counts_all && own >= wanted.instances as usize => {
-                return Err(format!("{id} begins anew, and the data of {own} instances of {} is kept", instance.app));
+                return Err(format!("{id} got a new volume although {own} volumes of {} exist", instance.app));
             }
             None => {
                 self.reservations.insert(reservation, Reservation::new(&instance.app, &instance.node, Some(id)));
             }
             Some(it) => {
                 if it.app != instance.app || home(&it.node) != home(&instance.node) {
-                    return Err(format!("{id} was placed on {}, its data is on {}", instance.node, it.node));
+                    return Err(format!("{id} was placed on {}, but its volume is on {}", instance.node, it.node));
                 }
                 if it.given_up || it.retained_at.is_some() {
                     return Err(format!("{id} was launched on {reservation}, which is retained or to be destroyed"));
                 }
                 if let Some(holder) = it.holder.replace(id) {
-                    return Err(format!("{id} was launched on {reservation}, which {holder} has"));
+                    return Err(format!("{id} was launched on {reservation}, which {holder} still holds"));
                 }
             }
         }
@@ -169,21 +170,21 @@ impl Residents {
         match did {
             Did::MadeVolume(volume) => match self.reservations.get_mut(&volume) {
                 Some(it) if home(&it.node) != home(node) => {
-                    Err(format!("{node}: volume {volume} was made, it is on {}", it.node))
+                    Err(format!("{node}: volume {volume} was created here but is reserved on {}", it.node))
                 }
-                Some(it) if it.made => Err(format!("{node}: volume {volume} was made anew, its data is lost")),
+                Some(it) if it.made => Err(format!("{node}: volume {volume} was recreated, losing its data")),
                 Some(it) => {
                     it.made = true;
                     Ok(())
                 }
-                None => Err(format!("{node}: volume {volume} was made, and there is no such reservation")),
+                None => Err(format!("{node}: volume {volume} was created without a reservation")),
             },
             Did::DestroyedVolume(volume) => {
                 if self.reservations.get(&volume).is_none_or(|it| !it.given_up) {
-                    return Err(format!("{node}: volume {volume} was destroyed, and nobody had ordered it"));
+                    return Err(format!("{node}: volume {volume} was destroyed without a request"));
                 }
                 match users(volume).next() {
-                    Some(it) => Err(format!("{node}: volume {volume} was destroyed under {}", it.instance)),
+                    Some(it) => Err(format!("{node}: volume {volume} was destroyed while {} used it", it.instance)),
                     None => Ok(()),
                 }
             }
@@ -204,7 +205,7 @@ impl Residents {
         }
     }
 
-    /// What was ordered is done, and nothing else is missing.
+    /// Checks that exactly the released volumes are gone.
     fn at_rest(&self, state: &State, engines: &[(NodeId, Engine)]) -> Result<(), String> {
         for (id, it) in self.reservations.iter().filter(|it| !it.1.forgotten) {
             let engine = engines.iter().find(|(node, _)| home(node) == home(&it.node));
@@ -216,10 +217,10 @@ impl Residents {
                 return Err(format!("{}: volume {id} is retained and has not expired", it.node));
             }
             if it.given_up && (on_disk || in_books) {
-                return Err(format!("{}: volume {id} was to be destroyed and is still there", it.node));
+                return Err(format!("{}: volume {id} should have been destroyed", it.node));
             }
             if !it.given_up && (on_disk != it.made || !in_books) {
-                return Err(format!("{}: volume {id} is gone, and nobody had ordered it", it.node));
+                return Err(format!("{}: volume {id} disappeared without a request", it.node));
             }
         }
         Ok(())

@@ -1,15 +1,16 @@
-//! Restraint: of four nodes or more never most are given up at once: it is likelier that who judges them is cut off.
+//! Checks the node-loss circuit breaker: with four or more nodes, a majority is never marked lost together, since the
+//! leader is more likely to be partitioned.
 
 use super::{Check, Fact};
 use cluster::{Command, NodeId, Principal};
 
-/// So few may all be lost at once.
+/// The breaker applies from this cluster size.
 const FEW: usize = 4;
 
-/// Who was given up lately.
+/// Tracks recently lost nodes.
 #[derive(Default)]
 pub(super) struct Restraint {
-    /// When, and who.
+    /// The time and node of each loss.
     lost: Vec<(u64, NodeId)>,
 }
 
@@ -31,14 +32,14 @@ impl Check for Restraint {
         let n_there = taken.before.nodes().filter(|it| !it.is_lost()).count() + self.lost.len() - 1;
         if n_there >= FEW && self.lost.len() * 2 > n_there {
             let lost: Vec<_> = self.lost.iter().map(|it| &it.1).collect();
-            return Err(format!("of {n_there} nodes {lost:?} were given up within {TOGETHER_MS} ms"));
+            return Err(format!("{lost:?} of {n_there} nodes were marked lost within {TOGETHER_MS} ms"));
         }
         Ok(())
     }
 }
 
-/// What is lost within so long is lost together.
+/// Losses within this window count together.
 const TOGETHER_MS: u64 = 60_000;
 
-/// From the time when a node may be given up to that at which it is.
+/// Allowed delay between deciding that a node is lost and committing it.
 const MARGIN_MS: u64 = 500;

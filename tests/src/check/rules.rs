@@ -1,9 +1,9 @@
-//! Rules: an instance is placed only where its app's constraints let it be, as of its launch.
+//! Checks that every instance satisfies its app's placement constraints at launch.
 
 use super::{Check, Fact, aim, is_resident};
 use cluster::{Command, Condition, Constraint, Event, Goal, Instance, NodeStatus, Operator, State, Unreachable};
 
-/// Needs no memory: each launch is judged for itself.
+/// Stateless: each launch is checked on its own.
 #[derive(Default)]
 pub(super) struct Rules;
 
@@ -18,13 +18,13 @@ impl Check for Rules {
         for event in taken.result.iter().flat_map(|it| &it.events) {
             let Event::InstanceLaunched { instance } = event else { continue };
             let aim = taken.before.app(&instance.app).and_then(|it| aim(it));
-            // Who comes home to its data is not asked again.
+            // Constraints are not rechecked for an instance that returns to its volume.
             let Some(aim) = aim.filter(|it| !is_resident(&it.spec)) else { continue };
             let waits = aim.spec.policy.unreachable == Unreachable::Disabled;
             for it in &aim.spec.policy.constraints {
                 if !holds(&taken.after, instance, it, waits) {
                     return Err(format!(
-                        "{} of {} was placed on {} against {it:?}",
+                        "{} of {} was placed on {} in violation of {it:?}",
                         instance.id, instance.app, instance.node
                     ));
                 }
@@ -39,7 +39,7 @@ fn holds(state: &State, new: &Instance, rule: &Constraint, waits: bool) -> bool 
     let is_there = |it: &Instance| state.node(&it.node).is_some_and(|it| it.status == NodeStatus::Ready);
     let counts = |it: &Instance| {
         let runs = it.goal == Goal::Run && !matches!(it.condition, Condition::Ended(_));
-        // Who is to leave a node that is drained makes room for its successor.
+        // An instance that is being drained does not block its replacement.
         it.app == new.app && it.run == new.run && runs && (waits || is_there(it)) && !state.is_to_move(it)
     };
     let n_alike = || state.instances().filter(|it| counts(it) && value(it) == value(new)).count();
@@ -48,7 +48,7 @@ fn holds(state: &State, new: &Instance, rule: &Constraint, waits: bool) -> bool 
         Operator::Is => value(new) == wanted,
         Operator::Unique => value(new).is_some() && n_alike() == 1,
         Operator::MaxPer => value(new).is_some() && n_alike() <= wanted.and_then(|it| it.parse().ok()).unwrap_or(0),
-        // The workload uses no others.
+        // The workload uses no other operators.
         _ => true,
     }
 }

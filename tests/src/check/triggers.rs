@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 /// Remembers which jobs may run.
 #[derive(Default)]
 pub(super) struct Triggers {
-    /// Jobs that a user has restarted, and whose run has not ended.
+    /// Jobs that a user restarted and that have not succeeded since.
     requested: BTreeSet<AppId>,
     succeeded: BTreeSet<AppId>,
 }

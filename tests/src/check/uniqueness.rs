@@ -1,10 +1,10 @@
-//! Uniqueness: one container per instance, one instance per id, and no id is ever used again.
+//! Checks that each instance has at most one container and that ids are never reused.
 
 use super::{Check, Did, Fact, home};
 use cluster::{DeploymentId, Event, InstanceId, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Everything there ever was.
+/// All ids of the run.
 #[derive(Default)]
 pub(super) struct Uniqueness {
     /// Where each instance was placed.
@@ -38,7 +38,7 @@ impl Check for Uniqueness {
                     }
                 }
                 match taken.after.instances().find(|it| self.removed.contains(&it.id)) {
-                    Some(it) => Err(format!("instance {} is back after its removal", it.id)),
+                    Some(it) => Err(format!("instance {} reappeared after its removal", it.id)),
                     None => Ok(()),
                 }
             }

@@ -100,7 +100,8 @@ impl Volumes {
     }
 }
 
-/// The old volumes stay with the app unless the import succeeded, and it succeeds only on volumes that were used.
+/// Checks that the app keeps its old volumes unless the import succeeded, and that an import succeeds only after an
+/// instance has used a new volume.
 fn check_outcome(
     state: &State,
     app: &App,

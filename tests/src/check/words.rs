@@ -1,11 +1,11 @@
-//! Words: once faults have ended, an app that has all that it shall have is said to be well, and one that has not is not;
-//! and since when is no time to come.
+//! Checks that, once faults stop, an app is reported as running or suspended exactly if it has converged, and that its
+//! status time is not in the future.
 
 use super::{Check, Fact, is_checked, n_wanted};
 use cluster::scheduling::status::{self, Word};
 use cluster::{App, Condition, Goal, Health, Instance, Moment, State};
 
-/// Compares how apps are with how they are said to be.
+/// Compares each app's reported status with its actual state.
 #[derive(Default)]
 pub(super) struct Words;
 
@@ -33,12 +33,12 @@ fn is_said_rightly(state: &State, app: &App, now: Moment) -> Result<(), String> 
         _ => false,
     };
     if is_at_rest != is_said_to_be {
-        return Err(format!("{}: of {wanted} all are there: {is_all_there}; it is said: {told:?}", app.id));
+        return Err(format!("{}: all {wanted} instances healthy: {is_all_there}; reported status: {told:?}", app.id));
     }
-    // What names a change is its time, but never given twice: it is ahead of clocks that went back.
+    // Versions are unique timestamps, so they can be ahead of a clock that went back.
     let change = app.deployment.and_then(|it| state.deployment(it)).map_or(app.current.version, |it| it.version);
     if told.since > state.time().max(app.current.version).max(change) {
-        return Err(format!("{}: it is so since a time to come: {told:?}", app.id));
+        return Err(format!("{}: status time is in the future: {told:?}", app.id));
     }
     Ok(())
 }

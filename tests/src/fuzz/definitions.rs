@@ -1,4 +1,4 @@
-//! Definitions: what is accepted is kept as it was meant.
+//! Fuzz targets that check that accepted definitions keep their meaning.
 
 use super::history::check;
 use super::server::Server;
@@ -13,32 +13,32 @@ fn object(bytes: &[u8]) -> Option<Map<String, Value>> {
     }
 }
 
-/// As it is printed, without the version, which nobody has given it.
+/// Serializes a definition without its `version`, which is unset.
 fn printed(it: impl serde::Serialize) -> Map<String, Value> {
     match serde_json::to_value(it) {
         Ok(Value::Object(mut fields)) => {
             fields.remove("version");
             fields
         }
-        other => panic!("a definition is printed as {other:?}"),
+        other => panic!("definition serialized as {other:?}"),
     }
 }
 
 pub(super) fn app(bytes: &[u8]) {
     let Some(Ok((app, _))) = object(bytes).map(|it| definition::check(&it)) else { return };
-    let (again, warnings) = definition::check(&printed(&app)).expect("what was printed is accepted");
-    assert_eq!(again, app, "what was printed means something else");
-    assert!(warnings.is_empty(), "what was printed is warned of: {warnings:?}");
+    let (again, warnings) = definition::check(&printed(&app)).expect("the serialized app is accepted");
+    assert_eq!(again, app, "the app changed in a round trip");
+    assert!(warnings.is_empty(), "the serialized app has warnings: {warnings:?}");
     let typed = serde_json::to_value(&app).and_then(serde_json::from_value::<v2::App>);
-    let typed = typed.expect("clients read what is printed");
-    assert_eq!(typed, app, "clients read something else");
+    let typed = typed.expect("the client type parses the serialized app");
+    assert_eq!(typed, app, "the client type parsed a different app");
 }
 
 pub(super) fn pod(bytes: &[u8]) {
     let Some(Ok((pod, _))) = object(bytes).map(|it| definition::check_pod(&it)) else { return };
-    let (again, warnings) = definition::check_pod(&printed(&pod)).expect("what was printed is accepted");
-    assert_eq!(again, pod, "what was printed means something else");
-    assert!(warnings.is_empty(), "what was printed is warned of: {warnings:?}");
+    let (again, warnings) = definition::check_pod(&printed(&pod)).expect("the serialized pod is accepted");
+    assert_eq!(again, pod, "the pod changed in a round trip");
+    assert!(warnings.is_empty(), "the serialized pod has warnings: {warnings:?}");
 }
 
 pub(super) fn group(bytes: &[u8]) {
@@ -48,28 +48,28 @@ pub(super) fn group(bytes: &[u8]) {
         return;
     }
     let before = definitions(&server);
-    let there = server.ask("GET /v2/groups/g", &[], b"").expect("a request");
+    let there = server.ask("GET /v2/groups/g", &[], b"").expect("valid request");
     if there.status == 200 {
-        let again = put(there.text.as_bytes()).expect("a request");
-        assert_eq!(again.status, 200, "what was read is refused: {}", again.text);
-        assert_eq!(definitions(&server), before, "what was read and put back is something else");
+        let again = put(there.text.as_bytes()).expect("valid request");
+        assert_eq!(again.status, 200, "writing the group back was rejected: {}", again.text);
+        assert_eq!(definitions(&server), before, "writing the group back changed it");
     }
     check(&server.fake);
 }
 
-/// Every app and pod as it is wanted.
+/// Returns the desired definition of every app and pod.
 fn definitions(server: &Server) -> Vec<cluster::AppSpec> {
     server.fake.state().apps().filter(|it| !it.removing).map(|it| it.current.spec.clone()).collect()
 }
 
-/// How changes of an app are sent.
+/// The request line and content type of each way to change an app.
 const WAYS: [(&str, &str); 3] = [
     ("PATCH /v2/apps/a?force=true", "application/json"),
     ("PATCH /v2/apps/a?force=true", "application/merge-patch+json"),
     ("PUT /v2/apps/a?force=true", "application/json"),
 ];
 
-/// The first byte says what is there, and how it is changed.
+/// The first byte selects the existing app and the kind of request.
 pub(super) fn patch(bytes: &[u8]) {
     let Some((choice, change)) = bytes.split_first() else { return };
     let (line, kind) = WAYS[usize::from(choice / 8) % WAYS.len()];
@@ -77,24 +77,24 @@ pub(super) fn patch(bytes: &[u8]) {
     let mut app = samples[usize::from(choice % 8) % samples.len()].clone();
     app["id"] = json!("/a");
     let server = Server::new();
-    let posted = server.ask("POST /v2/apps", &[], app.to_string().as_bytes()).expect("a request");
+    let posted = server.ask("POST /v2/apps", &[], app.to_string().as_bytes()).expect("valid request");
     assert_eq!(posted.status, 201, "{}", posted.text);
     let send = || server.ask(line, &[("content-type", kind)], change);
     if send().is_none_or(|it| it.status != 200) {
         return;
     }
     let before = definitions(&server);
-    // Who names the version that was there means something else by the same words.
+    // A change that names a version is not idempotent.
     let names_version = object(change).is_some_and(|it| it.contains_key("version"));
     if !names_version {
-        let again = send().expect("a request");
-        assert_eq!(again.status, 200, "the same change is refused: {}", again.text);
-        assert_eq!(definitions(&server), before, "the same change once more changes more");
+        let again = send().expect("valid request");
+        assert_eq!(again.status, 200, "repeating the change was rejected: {}", again.text);
+        assert_eq!(definitions(&server), before, "the change is not idempotent");
     }
-    let there = server.ask("GET /v2/apps/a", &[], b"").expect("a request");
+    let there = server.ask("GET /v2/apps/a", &[], b"").expect("valid request");
     let there: Value = serde_json::from_str(&there.text).expect("JSON");
-    let back = server.ask("PUT /v2/apps/a?force=true", &[], there["app"].to_string().as_bytes()).expect("a request");
-    assert_eq!(back.status, 200, "what was read is refused: {}", back.text);
-    assert_eq!(definitions(&server), before, "what was read and put back is something else");
+    let back = server.ask("PUT /v2/apps/a?force=true", &[], there["app"].to_string().as_bytes()).expect("valid request");
+    assert_eq!(back.status, 200, "writing the app back was rejected: {}", back.text);
+    assert_eq!(definitions(&server), before, "writing the app back changed it");
     check(&server.fake);
 }

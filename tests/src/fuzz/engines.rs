@@ -1,4 +1,4 @@
-//! What runs beside an agent, and is not believed.
+//! Fuzz targets for untrusted responses from Docker and Consul.
 
 use agent::consul::{Consul, Registry};
 use agent::{ConsulConfig, said};
@@ -13,15 +13,16 @@ use tokio::runtime::{Builder, Runtime};
 
 const CLUSTER: ClusterId = ClusterId(1);
 
-/// So many answers an engine gives.
+/// Maximum Docker responses per input.
 const ANSWERS_MAX: usize = 64;
 
-/// The instances that the agent knows; the last one shall end.
+/// The agent's instances. The last one has a stop command.
 fn instances() -> [InstanceId; 3] {
     [1, 2, 3].map(|n| InstanceId::derive(CLUSTER, 1, n))
 }
 
-/// A line for each answer that the agent waits for, or an event where it waits for none; `-`: there is no answer.
+/// Each line is the response to the agent's next pending request, or an event if none is pending. `-` means no
+/// response.
 pub(super) fn docker(bytes: &[u8]) {
     let node = NodeId::new("n1");
     let settings = Settings { node, agent: 1, address: "10.0.0.1".to_owned(), consul: false, drain_ms: 0 };
@@ -41,7 +42,7 @@ pub(super) fn docker(bytes: &[u8]) {
     for (n, line) in (1..).zip(bytes.split(|it| *it == b'\n').take(ANSWERS_MAX)) {
         for output in agent.drain() {
             if let Output::Stop { instance, .. } | Output::Kill { instance } = &output {
-                assert_eq!(*instance, ids[2], "it is ended, and nobody has ordered it");
+                assert_eq!(*instance, ids[2], "stopped without a stop command");
             }
             asked.push_back(output);
         }
@@ -49,7 +50,7 @@ pub(super) fn docker(bytes: &[u8]) {
         let input = answered.unwrap_or_else(|| said::event(line).unwrap_or(Input::Tick));
         agent.handle(input, Timestamp(n * 1_000));
         let _ = agent.wake_at();
-        assert_eq!(Agent::new(agent_settings(), agent.saved()).saved(), agent.saved(), "it keeps something else");
+        assert_eq!(Agent::new(agent_settings(), agent.saved()).saved(), agent.saved(), "the saved state does not round-trip");
     }
 }
 
@@ -57,9 +58,9 @@ fn agent_settings() -> Settings {
     Settings { node: NodeId::new("n1"), agent: 1, address: String::new(), consul: false, drain_ms: 0 }
 }
 
-/// What this answer means to who asked; nothing where nothing was asked.
+/// Parses `line` as the response to `output`. Returns `None` if `output` expects no response.
 fn answer(output: Output, line: &[u8]) -> Option<Input> {
-    let away = || "it does not answer".to_owned();
+    let away = || "no response".to_owned();
     let done = |instance| {
         let result = match said::look(line) {
             Some(container) => Done::Now(container),
@@ -91,7 +92,7 @@ fn answer(output: Output, line: &[u8]) -> Option<Input> {
     })
 }
 
-/// A Consul agent that answers everything with the same, and a client of it. One connection serves all.
+/// A fake Consul agent that returns one body for every request, and a client that keeps one connection to it.
 struct Consuls {
     body: Arc<Mutex<Vec<u8>>>,
     client: Consul,
@@ -120,7 +121,7 @@ static CONSUL: LazyLock<Consuls> = LazyLock::new(|| {
     Consuls { body, client, runtime }
 });
 
-/// The entries of a Consul agent, as it lists them.
+/// The input is Consul's list of services.
 pub(super) fn consul(bytes: &[u8]) {
     bytes.clone_into(&mut CONSUL.body.lock().unwrap_or_else(PoisonError::into_inner));
     let Ok(mut registered) = CONSUL.runtime.block_on(CONSUL.client.list()) else { return };
@@ -143,11 +144,11 @@ pub(super) fn consul(bytes: &[u8]) {
     let _ = other_writers(&registered, &owner);
     let difference = diff(&wish, &registered, &owner, 5);
     for id in &difference.deregister {
-        let entry = registered.iter().find(|it| it.id == *id).expect("it is there");
-        assert!(entry.is_of(&owner), "{id} is somebody else's");
+        let entry = registered.iter().find(|it| it.id == *id).expect("the entry exists");
+        assert!(entry.is_of(&owner), "{id} has another owner");
     }
     registered
         .retain(|it| !difference.deregister.contains(&it.id) && !difference.register.iter().any(|new| new.id == it.id));
     registered.extend(difference.register);
-    assert!(diff(&wish, &registered, &owner, 5).is_empty(), "it is never as wished");
+    assert!(diff(&wish, &registered, &owner, 5).is_empty(), "the registrations do not converge");
 }

@@ -1,4 +1,4 @@
-//! What users write in files, read by the program that they type.
+//! Fuzzes the CLI's app file parser.
 
 use clap::FromArgMatches as _;
 use ctl::{Args, Global, Io, Pace, Verb};
@@ -12,13 +12,13 @@ use wire::definition;
 
 static PROGRAM: LazyLock<clap::Command> = LazyLock::new(|| ctl::grammar("ekiden"));
 
-/// What is typed, read once: it takes longer than all that comes behind it.
+/// Parsed once, because argument parsing is slower than the rest of the target.
 static CONVERT: LazyLock<[Args; 2]> = LazyLock::new(|| {
     ["convert --lenient", "convert --lenient --to marathon"].map(|line| {
         let words = std::iter::once("ekiden").chain(line.split(' '));
         let matches = PROGRAM.clone().try_get_matches_from(words).expect("a command line");
         let global = Global::from_arg_matches(&matches).expect("options");
-        Args { global, verb: Verb::from_arg_matches(&matches).expect("a verb") }
+        Args { global, verb: Verb::from_arg_matches(&matches).expect("valid command") }
     })
 });
 
@@ -36,7 +36,7 @@ impl Write for Printed {
     }
 }
 
-/// What is printed for a file on stdin, if nothing is wrong with it.
+/// Runs the command with `file` on stdin. Returns stdout if it succeeds.
 fn run(args: &Args, file: &[u8]) -> Option<Vec<u8>> {
     let printed = Printed::default();
     let mut io = Io {
@@ -59,14 +59,14 @@ fn run(args: &Args, file: &[u8]) -> Option<Vec<u8>> {
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let code = runtime.block_on(ctl::run(args.clone(), &PROGRAM, &mut io));
-    assert!(code != 1, "something unexpected");
+    assert!(code != 1, "the CLI reported an internal error");
     drop(io);
     (code == 0).then(|| printed.0.take())
 }
 
-/// What a cluster would read from Marathon's form; nothing where it would refuse it.
+/// Parses Marathon JSON as a server would. Returns `None` if it would be rejected.
 fn meant(marathon: &[u8]) -> Option<Vec<wire::v2::App>> {
-    let apps: Value = serde_json::from_slice(marathon).expect("the form is JSON");
+    let apps: Value = serde_json::from_slice(marathon).expect("the output is JSON");
     let apps = if let Value::Array(apps) = apps { apps } else { vec![apps] };
     let read = |it: &Value| definition::check(it.as_object().unwrap_or(&Map::new())).ok().map(|it| it.0);
     apps.iter().map(read).collect()
@@ -75,12 +75,12 @@ fn meant(marathon: &[u8]) -> Option<Vec<wire::v2::App>> {
 pub(super) fn app_file(bytes: &[u8]) {
     let [to_native, to_marathon] = &*CONVERT;
     let Some(mut meant_first) = run(to_marathon, bytes).and_then(|it| meant(&it)) else { return };
-    let short = run(to_native, bytes).expect("what a cluster takes can be said in short forms");
+    let short = run(to_native, bytes).expect("a valid app has a short form");
     let again = run(to_marathon, &short);
-    let again = again.unwrap_or_else(|| panic!("what was printed is not read:\n{}", String::from_utf8_lossy(&short)));
-    let mut meant_again = meant(&again).expect("what was printed is accepted");
+    let again = again.unwrap_or_else(|| panic!("the short form does not parse:\n{}", String::from_utf8_lossy(&short)));
+    let mut meant_again = meant(&again).expect("the short form is accepted");
     let by_id = |a: &wire::v2::App, b: &wire::v2::App| a.id.cmp(&b.id);
     meant_first.sort_by(by_id);
     meant_again.sort_by(by_id);
-    assert_eq!(meant_again, meant_first, "short forms mean something else:\n{}", String::from_utf8_lossy(&short));
+    assert_eq!(meant_again, meant_first, "the short form has a different meaning:\n{}", String::from_utf8_lossy(&short));
 }

@@ -1,5 +1,5 @@
-//! Histories: two members that apply the same entries have the same state. One of them reads each entry as it stands in the
-//! log, and starts from a snapshot in between.
+//! Checks that two servers that apply the same entries reach the same state. One of them decodes each entry from its
+//! log encoding and restarts from a snapshot midway.
 
 use crate::check::{Checks, Fact};
 use crate::sim::machine::Taken;
@@ -16,39 +16,38 @@ use scheduler::machine::{Machine, Stamp};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-/// So many changes a history has.
+/// Maximum changes per input.
 const CHANGES_MAX: usize = 80;
 
-/// A command as the log has it.
+/// The log encoding of a command.
 #[derive(Serialize)]
 struct Written<'a> {
     principal: &'a Principal,
     command: &'a Command,
 }
 
-/// The bytes of a command in the log.
 pub(super) fn written(principal: &Principal, command: &Command) -> Vec<u8> {
     rmp_serde::to_vec_named(&Written { principal, command }).expect("a command can be encoded")
 }
 
-/// Applies an entry as it stands in the log.
+/// Applies an entry through its log encoding.
 pub(super) fn apply(state: &mut State, entry: &Entry) -> Result<Applied, Rejected> {
     let bytes = written(&entry.principal, &entry.command);
     if entry.command.is_a_users() && matches!(entry.principal, Principal::User { .. }) {
-        <State as Machine>::check(&bytes).expect("members pass on what users ask for");
+        <State as Machine>::check(&bytes).expect("user commands can be forwarded");
     }
     let stamp = Stamp { time: entry.time, moment: entry.moment };
-    let outcome = <State as Machine>::apply(state, entry.index, stamp, &bytes).expect("what is in the log is read");
+    let outcome = <State as Machine>::apply(state, entry.index, stamp, &bytes).expect("the log entry decodes");
     let events = outcome.event.map_or_else(Vec::new, |it| it.events.clone());
     outcome.reply.map(|it| Applied { events, ..it })
 }
 
-/// A member that ended, and started with this state.
+/// Round-trips a state through a snapshot.
 pub(super) fn restarted(state: &State) -> State {
-    <State as Machine>::restore(&<State as Machine>::save(&state.view())).expect("a state can be read")
+    <State as Machine>::restore(&<State as Machine>::save(&state.view())).expect("the snapshot decodes")
 }
 
-/// Has another member apply all that a control plane has, and looks whether promises hold meanwhile.
+/// Replays the control plane's log on a second server and checks the invariants.
 pub(super) fn check(fake: &Fake) {
     compare(&fake.log(), &fake.state());
 }
@@ -65,13 +64,14 @@ fn compare(log: &[Entry], state: &State) {
         let lived_ms = other.moment().0;
         checks.see(&Fact::Applied { member: 1, first: true, taken: &taken, lived_ms, wall: None });
         if let Some(violation) = checks.violation() {
-            panic!("{violation}, by {:?}", entry.command);
+            panic!("{violation}, caused by {:?}", entry.command);
         }
     }
-    assert!(other == *state, "two members with the same log have different states");
+    assert!(other == *state, "two servers with the same log have different states");
 }
 
-/// Three bytes for each change: how much later it is, and which one of those that may be in this state.
+/// Each change takes three bytes, which select a time step and one of the commands that are possible in the current
+/// state.
 pub(super) fn changes(bytes: &[u8]) {
     let (mut state, mut agenda, mut log, mut now) = (State::new(), Agenda::default(), Vec::new(), 1_000);
     let mut apply = |state: &mut State, agenda: &mut Agenda, now, principal, command| {
@@ -102,7 +102,7 @@ pub(super) fn changes(bytes: &[u8]) {
     compare(&log, &state);
 }
 
-/// What the histories of `cluster` lack.
+/// Generates the commands that the `cluster` crate's generator does not cover.
 fn rarer(state: &State, dice: &mut Dice) -> (Principal, Command) {
     let user = Principal::named("10.0.0.1", ["ada", "bob"][dice.roll(2)]);
     let id = |text: &str| AppId::parse(text).expect("an id");
@@ -193,7 +193,7 @@ fn degraded(node: NodeId, n: usize) -> Command {
     Command::Degrade { node, reason: why(n & 1 == 0), mute: why(n & 2 == 0), clock: None }
 }
 
-/// Containers that nobody speaks of.
+/// Generates a report of orphaned containers.
 fn found(state: &State, node: NodeId, instance: Option<cluster::InstanceId>, n: usize) -> Command {
     let (app, made_by) = ("/a".to_owned(), node.to_string());
     let unknown = cluster::InstanceId::derive(state.cluster(), 1_000_000, n as u32);
@@ -204,7 +204,7 @@ fn found(state: &State, node: NodeId, instance: Option<cluster::InstanceId>, n: 
     Command::FindStrangers { node, strangers }
 }
 
-/// The control plane changes.
+/// Generates a membership or format version change.
 fn grown(state: &State, n: usize) -> Command {
     let member = |id: u64| Member { link: format!("m{id}:4800"), http: format!("m{id}:8080"), disk: id };
     match n {

@@ -1,4 +1,4 @@
-//! What members and agents say to a member.
+//! Fuzz targets for the messages that a server receives from peers and agents.
 
 use super::history::apply;
 use super::log::CLUSTER;
@@ -14,7 +14,7 @@ use scheduler::sessions::{Answer, Effect, Letter, Sent, Sessions};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// So many messages one who lies gets to say.
+/// Maximum messages per input.
 const MESSAGES_MAX: usize = 64;
 
 pub(super) fn frames(bytes: &[u8]) {
@@ -24,10 +24,10 @@ pub(super) fn frames(bytes: &[u8]) {
         news.flatten().collect::<Vec<_>>()
     };
     let taken = messages(bytes);
-    assert!(messages(&said(taken.clone())) == taken, "what is sent again is something else");
+    assert!(messages(&said(taken.clone())) == taken, "the messages changed in a round trip");
 }
 
-/// A machine that counts: what commands do is not what members lie about.
+/// A trivial state machine, since this target is about Raft messages rather than commands.
 #[derive(Clone, Debug, Default)]
 struct Counter(u64);
 
@@ -54,12 +54,12 @@ impl Machine for Counter {
     }
 
     fn restore(data: &[u8]) -> Result<Self, Unreadable> {
-        let bytes = data.try_into().map_err(|_| Unreadable { reason: "it is no number".to_owned() })?;
+        let bytes = data.try_into().map_err(|_| Unreadable { reason: "not a number".to_owned() })?;
         Ok(Self(u64::from_le_bytes(bytes)))
     }
 }
 
-/// Does all that a member wants done; false: it must end, because a newer program wrote something.
+/// Processes the server's pending work. Returns false if it must exit because an entry is from a newer version.
 fn go_on(member: &mut Member<Counter>) -> bool {
     while let Some(ready) = member.ready() {
         member.persisted(ready.number);
@@ -70,7 +70,7 @@ fn go_on(member: &mut Member<Counter>) -> bool {
     true
 }
 
-/// What two others say to member 1, in frames of which each is heard at another tick.
+/// The input is the frames that two peers send to server 1, one per tick.
 pub(super) fn member(bytes: &[u8]) {
     let config = Config { election_ticks: (8, 9), ..Config::new(1, vec![1, 2, 3]) };
     let mut member = Member::new(config, Recovered::default(), Counter::default, Now::default()).expect("a member");
@@ -92,13 +92,13 @@ pub(super) fn member(bytes: &[u8]) {
     }
 }
 
-/// The identity in the certificate of who speaks.
+/// The agent id in the sender's certificate.
 const OWN: u64 = 1;
 
-/// Between two messages; no message has it but in a text.
+/// The message separator. A message can contain this byte only inside a string.
 const END: u8 = 0xc1;
 
-/// What there is on the nodes of others.
+/// Returns the instances on other agents' nodes.
 fn of_others(state: &State) -> BTreeMap<cluster::InstanceId, Instance> {
     let is_other = |it: &&Arc<Instance>| state.node(&it.node).is_none_or(|it| it.description.agent != OWN);
     state.instances().filter(is_other).map(|it| (it.id, Instance::clone(it))).collect()
@@ -116,7 +116,7 @@ pub(super) fn agent(bytes: &[u8]) {
         let clock = Timestamp(n * 300);
         let Ok(message) = link::decode::<FromAgent>(frame) else { return };
         if matches!(&message, FromAgent::Hello { node, .. } if node.agent != OWN) {
-            // The certificate says otherwise.
+            // The certificate check would reject this id.
             return;
         }
         sessions.said(1, message, &state, clock);
@@ -124,13 +124,13 @@ pub(super) fn agent(bytes: &[u8]) {
         while carry_out(&mut sessions, &mut sent, &mut state, clock) {}
     }
     for (id, it) in before {
-        let now = state.instance(id).unwrap_or_else(|| panic!("{id} is gone from another node"));
+        let now = state.instance(id).unwrap_or_else(|| panic!("{id} was removed from another node"));
         let told = |it: &Instance| (it.goal, it.condition.clone(), it.health, it.ports.clone(), it.message.clone());
-        assert_eq!(told(now), told(&it), "{id} on another node");
+        assert_eq!(told(now), told(&it), "{id} on another node was changed");
     }
 }
 
-/// Does what the sessions want done; whether there was anything.
+/// Executes the sessions' pending effects. Returns whether there were any.
 fn carry_out(sessions: &mut Sessions, sent: &mut Sent, state: &mut State, clock: Timestamp) -> bool {
     let effects = sessions.effects();
     let any = !effects.is_empty();
@@ -149,7 +149,7 @@ fn carry_out(sessions: &mut Sessions, sent: &mut Sent, state: &mut State, clock:
             Effect::Wake(link) => {
                 while let Some(letter) = sessions.next(link) {
                     match letter {
-                        Letter::Say(message) => drop(link::encode(&message).expect("it can be sent")),
+                        Letter::Say(message) => drop(link::encode(&message).expect("the message encodes")),
                         Letter::News { node, news } => {
                             sent.note(news);
                             let now = Arc::new(state.clone());

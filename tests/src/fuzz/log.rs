@@ -1,4 +1,4 @@
-//! What is on a member's disk.
+//! Fuzz targets for a server's on-disk data.
 
 use super::history::restarted;
 use cluster::plan;
@@ -11,11 +11,11 @@ use scheduler::log::{Disk, Log, Memory, Options, Recovered};
 use scheduler::machine::{Machine, Stamp};
 use std::sync::{Arc, LazyLock};
 
-/// The name of the first segment of a log.
+/// The file name of a log's first segment.
 const SEGMENT: &str = "segment-0000000000000001";
 
-/// A segment of frames whose sums are right, whatever is in them; with an odd first byte the bytes are the whole file.
-/// Each frame is a length of two bytes, and so many.
+/// If the first byte is odd, the rest is the whole segment file. Otherwise the rest is a list of payloads with two-byte
+/// length prefixes, which are wrapped in frames with valid checksums.
 pub(super) fn segment(bytes: &[u8]) {
     let Some((choice, rest)) = bytes.split_first() else { return };
     let file = if choice % 2 == 1 { rest.to_vec() } else { frames(rest) };
@@ -29,12 +29,12 @@ pub(super) fn segment(bytes: &[u8]) {
         let mut pairs = first.entries.iter().zip(first.entries.iter().skip(1));
         assert!(pairs.all(|(before, it)| before.index + 1 == it.index), "entries are missing");
         disk.crash(|_| 0);
-        let (_, again) = open().expect("what was opened is opened again");
-        assert!(seen(&first) == seen(&again), "it has something else when it is opened again");
+        let (_, again) = open().expect("the log reopens");
+        assert!(seen(&first) == seen(&again), "the log's content changed on reopening");
     }
 }
 
-/// As `crates/scheduler/src/log/segment.rs` and `frame.rs` write them.
+/// Encodes frames like `crates/scheduler/src/log/segment.rs` and `frame.rs`.
 fn frames(mut bytes: &[u8]) -> Vec<u8> {
     let mut file = Vec::new();
     file.extend(*b"ekidenWL");
@@ -65,7 +65,7 @@ fn frames(mut bytes: &[u8]) -> Vec<u8> {
     file
 }
 
-/// A cluster of two nodes, the agents 1 and 2, with an app of four instances on them.
+/// A cluster with two nodes (agents 1 and 2) and a four-instance app.
 pub(super) static CLUSTER: LazyLock<State> = LazyLock::new(|| {
     let (mut state, mut agenda) = (State::new(), Agenda::default());
     let node = |n: u64| NodeDescription {
@@ -95,7 +95,7 @@ fn step(state: &mut State, agenda: &mut Agenda, command: Command) {
     }
 }
 
-/// Does what the leader would do next.
+/// Runs the scheduler until it has nothing to do, for at most 20 rounds.
 fn settle(state: &mut State, agenda: &mut Agenda) {
     for _ in 0..20 {
         let steps = plan(state, agenda, state.moment()).steps;
@@ -106,7 +106,7 @@ fn settle(state: &mut State, agenda: &mut Agenda) {
     }
 }
 
-/// The bytes of one command.
+/// The input is one encoded command.
 pub(super) fn entry(bytes: &[u8]) {
     let mut state = CLUSTER.clone();
     if <State as Machine>::check(bytes).is_err() {
@@ -114,17 +114,17 @@ pub(super) fn entry(bytes: &[u8]) {
     }
     let stamp = Stamp { time: Timestamp(5_000), moment: Moment(5_000) };
     let index = state.index() + 1;
-    let outcome = <State as Machine>::apply(&mut state, index, stamp, bytes).expect("what was judged good is read");
+    let outcome = <State as Machine>::apply(&mut state, index, stamp, bytes).expect("a validated command decodes");
     if let Some(event) = outcome.event {
         let mut agenda = Agenda::everything(&state);
         agenda.note(&state, &event.events);
         settle(&mut state, &mut agenda);
     }
-    assert!(restarted(&state) == state, "a snapshot has something else");
+    assert!(restarted(&state) == state, "the state changed in a snapshot round trip");
 }
 
-/// The bytes of a state.
+/// The input is a snapshot.
 pub(super) fn snapshot(bytes: &[u8]) {
     let Ok(state) = <State as Machine>::restore(bytes) else { return };
-    assert!(restarted(&state) == state, "a snapshot of it has something else");
+    assert!(restarted(&state) == state, "the state changed in a snapshot round trip");
 }

@@ -1,4 +1,4 @@
-//! A server in this process, with a control plane in memory and a clock of its own; and what is asked of it.
+//! API fuzz targets, run against an in-process server with an in-memory control plane and a paused clock.
 
 use super::history::check;
 use api::shared::metrics::HttpMetrics;
@@ -17,11 +17,11 @@ use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 use tower_service::Service;
 
-/// So long a client reads an answer that may go on for ever. Nobody waits for it: the server's clock goes on when there is
-/// nothing to do.
+/// How long to read a possibly endless response. This costs no real time, because the paused clock skips ahead when
+/// idle.
 const READS_FOR: Duration = Duration::from_secs(25);
 
-/// So many requests come one after another.
+/// Maximum requests per input.
 const REQUESTS_MAX: usize = 16;
 
 pub(super) struct Server {
@@ -30,33 +30,34 @@ pub(super) struct Server {
     runtime: Runtime,
 }
 
-/// An answer, as far as it was read.
+/// A response, possibly truncated.
 pub(super) struct Answer {
     pub(super) status: u16,
     pub(super) text: String,
 }
 
 impl Server {
-    /// Of a cluster of two nodes, whose operator has chosen an image for commands.
+    /// Creates a server with two nodes and a default image for command-only apps.
     pub(super) fn new() -> Self {
         let runtime = Builder::new_current_thread().enable_all().start_paused(true).build().expect("a runtime");
         let fake = Fake::new();
         fake.add_node("n1", 4, 4096);
         fake.add_node("n2", 4, 4096);
         let settings = Settings { command_image: "alpine:3".to_owned(), ..fake.state().settings().clone() };
-        fake.apply(Principal::Leader, Command::Configure { settings }).expect("it is accepted");
+        fake.apply(Principal::Leader, Command::Configure { settings }).expect("the settings are accepted");
         let router = {
             let _in = runtime.enter();
-            let metrics = HttpMetrics::register(&Registry::new()).expect("a registry of its own");
+            let metrics = HttpMetrics::register(&Registry::new()).expect("metrics register in a new registry");
             Api::new(fake.clone(), Config::default(), metrics, CancellationToken::new()).router()
         };
         Self { fake, router, runtime }
     }
 
-    /// Sends a request such as `GET /v2/apps`. `None`: no client could write it.
+    /// Sends a request such as `GET /v2/apps`. Returns `None` if it is not valid HTTP.
     ///
     /// # Panics
-    /// It was not answered as a server should.
+    ///
+    /// Panics on status 500 or a malformed JSON response.
     pub(super) fn ask(&self, line: &str, headers: &[(&str, &str)], body: &[u8]) -> Option<Answer> {
         let (method, uri) = line.split_once(' ')?;
         let mut request = Request::builder().method(method).uri(uri).header("host", "ekiden:8080");
@@ -76,7 +77,7 @@ impl Server {
 async fn read(mut router: Router, request: Request<Body>) -> Answer {
     let until = Instant::now() + READS_FOR;
     let Ok(answered) = timeout_at(until, router.call(request)).await else {
-        // Whoever waits for a deployment waits for long.
+        // A request that waits for a deployment can outlast the timeout.
         return Answer { status: 0, text: String::new() };
     };
     let (parts, mut body) = answered.unwrap_or_else(|never| match never {}).into_parts();
@@ -91,13 +92,13 @@ async fn read(mut router: Router, request: Request<Body>) -> Answer {
     let text = String::from_utf8_lossy(&bytes).into_owned();
     let kind = parts.headers.get("content-type").and_then(|it| it.to_str().ok()).unwrap_or_default();
     if is_whole && !text.is_empty() && (kind.starts_with("application/json") || kind.contains("+json")) {
-        assert!(serde_json::from_str::<Value>(&text).is_ok(), "the answer is no JSON: {text}");
+        assert!(serde_json::from_str::<Value>(&text).is_ok(), "the response is not JSON: {text}");
     }
     Answer { status: parts.status.as_u16(), text }
 }
 
-/// Lines of text, such as `PUT /v2/apps/a {"image":"x"}`. One like `if-match: x` is a header of the next request, and a
-/// word alone has something happen: `settle`, `plan`, `wait`, `forget`.
+/// Each line is a request such as `PUT /v2/apps/a {"image":"x"}`, a header for the next request such as `if-match: x`,
+/// or one of the actions `settle`, `plan`, `wait` and `forget`.
 pub(super) fn requests(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else { return };
     let server = Server::new();
@@ -123,7 +124,7 @@ pub(super) fn requests(bytes: &[u8]) {
     check(&server.fake);
 }
 
-/// A list of constraints, as an app has them.
+/// The input is an app's `constraints` array.
 pub(super) fn constraints(bytes: &[u8]) {
     let Ok(constraints) = serde_json::from_slice::<Value>(bytes) else { return };
     let server = Server::new();
@@ -135,18 +136,18 @@ pub(super) fn constraints(bytes: &[u8]) {
         assert_eq!(explained.status, 200, "{}", explained.text);
         let state = server.fake.state();
         let misses = state.n_instances() < 3;
-        assert!(!misses || state.n_active_deployments() > 0, "it is done without all of its instances");
+        assert!(!misses || state.n_active_deployments() > 0, "the deployment finished with instances missing");
     }
     check(&server.fake);
 }
 
-/// What nobody may read who may see `/team` alone.
+/// A marker that a token scoped to `/team` must never see.
 const HIDDEN: &str = "h1dden";
 
-/// The token of somebody who may change `/team`; those who have none may do nothing.
+/// A token that may change `/team`. Requests without a token are denied.
 const TOKEN: &str = "ekiden_0123456789012345678901234567890123456789012";
 
-/// A request of somebody who may do everything in `/team`, on the first line, and its body on the others.
+/// The first line is a request by an admin of `/team`, and the rest is its body.
 pub(super) fn path(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else { return };
     let (line, body) = text.split_once('\n').unwrap_or((text, ""));
@@ -174,26 +175,26 @@ pub(super) fn path(bytes: &[u8]) {
     let Some(answer) = server.ask(line, &[("authorization", &login)], body.as_bytes()) else { return };
     assert!(
         !answer.text.contains(HIDDEN) || line.contains(HIDDEN) || body.contains(HIDDEN),
-        "it is told: {}",
+        "the response leaks hidden data: {}",
         answer.text
     );
     assert_eq!(
         outside(&server.fake.state(), &scope),
         before,
-        "something else was changed, with status {}",
+        "an app outside the scope was changed, with status {}",
         answer.status
     );
     check(&server.fake);
 }
 
-/// What there is of apps outside of a group.
+/// Returns the apps and instances outside `scope`.
 fn outside(state: &State, scope: &PathId) -> Vec<String> {
     let apps = state.apps().filter(|it| !scope.covers(it.id.as_str()));
     let instances = state.instances().filter(|it| !scope.covers(it.app.as_str()));
     apps.map(|it| format!("{it:?}")).chain(instances.map(|it| format!("{it:?}"))).collect()
 }
 
-/// The id by which somebody comes back to each of the streams.
+/// The input is the `Last-Event-ID` with which a client resumes each stream.
 pub(super) fn last_event_id(bytes: &[u8]) {
     let Ok(id) = std::str::from_utf8(bytes) else { return };
     let server = Server::new();
@@ -212,15 +213,15 @@ pub(super) fn last_event_id(bytes: &[u8]) {
         let Some(asked) = position(id).filter(|_| answer.status == 200) else { continue };
         let is_reset = answer.text.contains("event: reset");
         let is_of_cluster = matches!(line, "GET /v2/events" | "GET /v3/events");
-        assert!(!is_of_cluster || is_reset == (asked[0] > newest), "{line}: whether {asked:?} was told is not known");
+        assert!(!is_of_cluster || is_reset == (asked[0] > newest), "{line}: expected a reset exactly if {asked:?} is ahead of the log");
         let told = answer.text.lines().filter_map(|it| position(it.strip_prefix("id: ")?));
         for it in told.filter(|_| !is_reset) {
-            assert!(it > asked, "{line}: {it:?} is told behind {asked:?}");
+            assert!(it > asked, "{line}: {it:?} was sent when resuming after {asked:?}");
         }
     }
 }
 
-/// Where an event of the log stands.
+/// Parses an event id.
 fn position(id: &str) -> Option<Vec<u64>> {
     let parts: Option<Vec<u64>> = id.split('-').map(|it| it.parse().ok()).collect();
     parts.filter(|it| it.len() == 3)

@@ -1,4 +1,4 @@
-//! Texts with a form of their own: whoever reads one twice reads the same.
+//! Fuzzes the parsers of ids, patterns, times and other small text formats.
 
 use cluster::{AppId, DeploymentId, NodeId, PathId};
 use model::pattern::{Search, compile};
@@ -8,13 +8,13 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 use std::fmt::Debug;
 
-/// Whether what a command has is the same when it is read from the log, where nobody could go on without it.
+/// Asserts that a value round-trips through the log encoding. An unreadable entry would halt every server.
 fn is_kept<T: Serialize + DeserializeOwned + PartialEq + Debug>(it: &T) {
-    let bytes = rmp_serde::to_vec_named(it).expect("it is written");
-    assert_eq!(rmp_serde::from_slice::<T>(&bytes).as_ref().ok(), Some(it), "the log has something else");
+    let bytes = rmp_serde::to_vec_named(it).expect("the value encodes");
+    assert_eq!(rmp_serde::from_slice::<T>(&bytes).as_ref().ok(), Some(it), "the value changed in a log round trip");
 }
 
-/// A text, and behind the first line what its pattern is tried on.
+/// The first line is the text to parse. The other lines are matched against it as a pattern.
 pub(super) fn all(input: &[u8]) {
     let Ok(text) = std::str::from_utf8(input) else { return };
     let (first, rest) = text.split_once('\n').unwrap_or((text, ""));
@@ -31,13 +31,13 @@ pub(super) fn all(input: &[u8]) {
 fn ids(text: &str) {
     let group = PathId::parse("/a/b").expect("a path");
     for id in [AppId::parse(text), AppId::parse_in(&group, text)].into_iter().flatten() {
-        assert_eq!(AppId::parse(id.as_str()).as_ref(), Ok(&id), "an id is another one when it is read again");
+        assert_eq!(AppId::parse(id.as_str()).as_ref(), Ok(&id), "the id changed when parsed again");
         assert_eq!(PathId::from(&id).as_str(), id.as_str());
         assert!(id.group().contains(id.as_str()), "an app is in its group");
         is_kept(&id);
     }
     for path in [PathId::parse(text), PathId::parse_in(&group, text)].into_iter().flatten() {
-        assert_eq!(PathId::parse(path.as_str()).as_ref(), Ok(&path), "a path is another one when it is read again");
+        assert_eq!(PathId::parse(path.as_str()).as_ref(), Ok(&path), "the path changed when parsed again");
         assert!(path.covers(path.as_str()));
         is_kept(&path);
     }
@@ -51,14 +51,14 @@ fn ids(text: &str) {
 }
 
 fn pattern(pattern: &str, values: &str) {
-    let compiled = compile([Some(pattern)].into_iter()).remove(0).expect("one for each");
+    let compiled = compile([Some(pattern)].into_iter()).remove(0).expect("one result per pattern");
     let is_plain = pattern.chars().all(|it| it.is_alphanumeric() || it == '-');
     let search = Search::new(pattern);
     assert!(!is_plain || compiled.is_ok() || pattern.len() > 1_000, "plain text is a pattern");
     for value in values.lines() {
         let matches = compiled.as_ref().is_ok_and(|it| it.matches(value));
         assert!(!is_plain || compiled.is_err() || matches == (value == pattern), "'{pattern}' describes '{value}'");
-        // What describes the whole describes a part.
+        // A full match implies a partial match.
         assert!(!matches || search.as_ref().is_ok_and(|it| it.is_in(value)), "'{pattern}' is not found in '{value}'");
     }
 }
@@ -68,7 +68,7 @@ fn times(text: &str) {
         assert_eq!(
             wire::time::parse(&wire::time::print(time)),
             Some(time),
-            "a time is another one when it is read again"
+            "the time changed when parsed again"
         );
     }
     if let Some(ns) = wire::time::parse_nanos(text) {
@@ -85,8 +85,8 @@ fn image(text: &str) {
     if wire::definition::check(app.as_object().expect("an object")).is_err() {
         return;
     }
-    // By what Docker asks for: what policies allow is judged by the registry.
+    // Policies allow images by registry, so the registry must be the one that Docker would use.
     let is_host = |it: &str| it.contains(['.', ':']) || it == "localhost" || it.contains(char::is_uppercase);
     let host = text.split_once('/').map(|it| it.0).filter(|it| is_host(it));
-    assert_eq!(cluster::registry_of(text), host.unwrap_or(cluster::DOCKER_HUB), "'{text}' comes from elsewhere");
+    assert_eq!(cluster::registry_of(text), host.unwrap_or(cluster::DOCKER_HUB), "wrong registry for '{text}'");
 }

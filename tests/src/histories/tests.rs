@@ -1,14 +1,14 @@
-//! Small histories that are linearizable, and that are not.
+//! Tests of the linearizability checker on small histories.
 
 use super::*;
 use crate::sim::rng::Rng;
 
-/// Plays a history: `a?put x` asks, `a!` is told that it is done, `a!x` that `x` is there, `a!-` that nothing is, `a!?` that
-/// nobody knows. One letter is one question.
+/// Checks a history in a short notation where each letter is one call. `a?put x` is a request. The responses are `a!`
+/// (success), `a!x` (read `x`), `a!-` (no such app) and `a!?` (indeterminate).
 fn check(history: &str) -> Result<Figures, Counterexample> {
     let (mut res, mut ids) = (History::default(), BTreeMap::new());
     for event in history.split(',').map(str::trim) {
-        let (who, what) = event.split_once(['?', '!']).expect("a question or an answer");
+        let (who, what) = event.split_once(['?', '!']).expect("a request or a response");
         if event.as_bytes()[who.len()] == b'?' {
             let op = match what.split_once(' ') {
                 Some(("put", mark)) => Op::Put { mark: mark.to_owned(), instances: None },
@@ -37,17 +37,17 @@ fn check(history: &str) -> Result<Figures, Counterexample> {
 }
 
 #[test]
-fn answers_that_one_app_could_have_given_are_linearizable() {
+fn accepts_linearizable_histories() {
     for history in [
         "a?read, a!-",
         "a?put x, a!, b?read, b!x",
-        // Asked before the change was done, answered after.
+        // A read that overlaps a write.
         "a?put x, a!, b?read, c?put y, c!, b!x",
         "a?put x, a!, b?read, c?put y, c!, b!y",
-        // Two at once, in either order.
+        // Concurrent writes, in either order.
         "a?put x, b?put y, a!, b!, c?read, c!x, d?read, d!x",
         "a?put x, b?put y, a!, b!, c?read, c!y",
-        // What nobody knows of may be done at once, late, or never.
+        // An indeterminate write may apply immediately, later or never.
         "a?put x, a!, b?put y, b!?, c?read, c!x, d?read, d!y",
         "a?put x, a!, b?put y, c?read, c!x, d?read, d!x",
         "a?put x, a!, b?remove, b!?, c?read, c!x, d?scale 3, d!-",
@@ -59,12 +59,12 @@ fn answers_that_one_app_could_have_given_are_linearizable() {
 }
 
 #[test]
-fn answers_from_the_past_the_future_or_nowhere_are_not() {
+fn rejects_stale_future_and_invented_values() {
     for history in [
         "a?read, a!x",
         "a?put x, a!, b?read, b!-",
         "a?put x, a!, b?put y, b!, c?read, c!x",
-        // Seen, and then not any more: also where the change itself was never answered.
+        // A value is read and then reverts, even though its write never returned.
         "a?put x, a!, b?put y, c?read, c!y, d?read, d!x",
         "a?put x, b?put y, a!, b!, c?read, c!x, d?read, d!y",
         // Two readers see two changes in two orders.
@@ -76,11 +76,11 @@ fn answers_from_the_past_the_future_or_nowhere_are_not() {
         assert!(check(history).is_err(), "{history}");
     }
     let told = check("a?put x, a!, b?read, b!-").unwrap_err().to_string();
-    assert!(told.contains("/app") && told.ends_with("1 is told Some(NoApp)"), "{told}");
+    assert!(told.contains("/app") && told.ends_with("1 returns Some(NoApp)"), "{told}");
 }
 
 #[test]
-fn a_version_is_one_definition_for_ever() {
+fn read_must_return_the_written_version() {
     let version = |it: &str| Some(it.to_owned());
     let history = |seen: &str| {
         let mut it = History::default();
@@ -95,7 +95,7 @@ fn a_version_is_one_definition_for_ever() {
 }
 
 #[test]
-fn many_that_nobody_knows_of_cost_little_and_too_many_at_once_are_given_up() {
+fn handles_many_indeterminate_writes_and_bounds_the_search() {
     let mut history = History::default();
     let put = |n: u32| Op::Put { mark: n.to_string(), instances: None };
     for n in 0..60 {
@@ -112,7 +112,7 @@ fn many_that_nobody_knows_of_cost_little_and_too_many_at_once_are_given_up() {
     assert_eq!(history.check().map(|it| it.given_up), Ok(1));
 }
 
-/// Tries every order of all that was asked.
+/// A brute-force checker that tries every order.
 fn fits_somewhere(history: &History, before: &[usize], app: Option<&App>) -> bool {
     let place = |wanted: Event| {
         let same = |it: &Event| format!("{it:?}") == format!("{wanted:?}");
@@ -130,7 +130,7 @@ fn fits_somewhere(history: &History, before: &[usize], app: Option<&App>) -> boo
 }
 
 #[test]
-fn it_says_what_trying_every_order_says() {
+fn agrees_with_brute_force() {
     let mut n_fit = 0;
     for seed in 0..3_000 {
         let (mut rng, mut history, mut asked) = (Rng::new(seed), History::default(), Vec::new());

@@ -1,13 +1,11 @@
-//! States that are not what they should be, made of those that are.
+//! Helpers that derive corrupted states from valid ones.
 
 use cluster::State;
 
-/// A state in which new instances need not live first.
 pub(super) fn trusting(state: &State) -> State {
     edit(state, |json| json["settings"]["min_live_ms"] = 0.into())
 }
 
-/// A state whose nodes have twice the room.
 pub(super) fn roomy(state: &State) -> State {
     edit(state, |json| {
         for node in values(&mut json["nodes"]) {
@@ -18,7 +16,6 @@ pub(super) fn roomy(state: &State) -> State {
     })
 }
 
-/// A state whose apps need no healthy instances.
 pub(super) fn careless(state: &State) -> State {
     edit(state, |json| {
         for app in values(&mut json["apps"]) {
@@ -27,7 +24,6 @@ pub(super) fn careless(state: &State) -> State {
     })
 }
 
-/// A state whose apps need not be ready.
 pub(super) fn hasty(state: &State) -> State {
     edit(state, |json| {
         for app in values(&mut json["apps"]) {
@@ -36,7 +32,7 @@ pub(super) fn hasty(state: &State) -> State {
     })
 }
 
-/// A state in which no app waits for its turn.
+/// Lets every app proceed without waiting for its deployment step.
 pub(super) fn impatient(state: &State) -> State {
     edit(state, |json| {
         for app in values(&mut json["apps"]) {
@@ -45,7 +41,6 @@ pub(super) fn impatient(state: &State) -> State {
     })
 }
 
-/// A state in which no deployment is paused.
 pub(super) fn restless(state: &State) -> State {
     edit(state, |json| {
         values(&mut json["deployments"]).for_each(|it| it["paused"] = serde_json::Value::Null);
@@ -55,7 +50,7 @@ pub(super) fn restless(state: &State) -> State {
     })
 }
 
-/// The pauses again, as they were.
+/// Restores the pauses from `before`.
 pub(super) fn with_pauses(state: &State, before: &State) -> State {
     let before = serde_json::to_value(before).expect("a state can be encoded");
     edit(state, |json| {
@@ -73,7 +68,7 @@ pub(super) fn with_pauses(state: &State, before: &State) -> State {
     })
 }
 
-/// The turns again, from the deployments.
+/// Makes apps wait for their deployment steps again.
 pub(super) fn with_turns(state: &State) -> State {
     edit(state, |json| {
         let deployments = json["deployments"].clone();
@@ -88,7 +83,7 @@ pub(super) fn with_turns(state: &State) -> State {
     })
 }
 
-/// A state whose apps want more and more instances.
+/// Sets every app's instance count to 1,000.
 pub(super) fn insatiable(state: &State) -> State {
     edit(state, |json| {
         for app in values(&mut json["apps"]) {
@@ -97,7 +92,7 @@ pub(super) fn insatiable(state: &State) -> State {
     })
 }
 
-/// The wanted versions' own limits again, from the apps' histories.
+/// Restores each app's current definition from its version history.
 pub(super) fn with_own_limits(state: &State) -> State {
     edit(state, |json| {
         for app in values(&mut json["apps"]) {
@@ -110,12 +105,11 @@ pub(super) fn with_own_limits(state: &State) -> State {
     })
 }
 
-/// A state in which no node is closed.
 pub(super) fn open(state: &State) -> State {
     edit(state, |json| values(&mut json["nodes"]).for_each(|it| it["cordon"] = serde_json::Value::Null))
 }
 
-/// The closed nodes again, but for those whose time is over.
+/// Restores the cordons from `before`, except expired ones.
 pub(super) fn with_closures(state: &State, before: &State) -> State {
     let before = serde_json::to_value(before).expect("a state can be encoded");
     edit(state, |json| {
@@ -128,7 +122,6 @@ pub(super) fn with_closures(state: &State, before: &State) -> State {
     })
 }
 
-/// A state whose apps may be anywhere.
 pub(super) fn allowing(state: &State) -> State {
     edit(state, |json| {
         for app in values(&mut json["apps"]) {
@@ -137,20 +130,20 @@ pub(super) fn allowing(state: &State) -> State {
     })
 }
 
-/// A state with something else in it.
+/// Edits a state through its JSON form.
 pub(super) fn edit(state: &State, change: impl FnOnce(&mut serde_json::Value)) -> State {
     let mut json = serde_json::to_value(state).expect("a state can be encoded");
     change(&mut json);
-    let state: State = serde_json::from_value(json).expect("the edit keeps the form");
+    let state: State = serde_json::from_value(json).expect("the edited JSON is a valid state");
     state.indexed()
 }
 
-/// What is in an object.
+/// Iterates over an object's values.
 pub(super) fn values(json: &mut serde_json::Value) -> impl Iterator<Item = &mut serde_json::Value> {
     json.as_object_mut().into_iter().flat_map(|it| it.values_mut())
 }
 
-/// The names of those in an object that are so.
+/// Returns the keys whose values satisfy `which`.
 pub(super) fn keys_of(json: &serde_json::Value, which: impl Fn(&serde_json::Value) -> bool) -> Vec<String> {
     let all = json.as_object().into_iter().flatten();
     all.filter(|(_, it)| which(it)).map(|(key, _)| key.clone()).collect()

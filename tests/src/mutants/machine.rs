@@ -1,4 +1,4 @@
-//! What is planted in the replicated machine, and in what leaders plan by.
+//! Injected bugs in the replicated state machine and in the state that leaders plan from.
 
 use super::edits::{
     allowing, careless, edit, hasty, impatient, insatiable, keys_of, open, restless, roomy, trusting, values,
@@ -9,7 +9,7 @@ use crate::sim::EPOCH;
 use crate::sim::stack::YEARLY;
 use cluster::{Applied, Command, Entry, Expect, Moment, Principal, Rejected, State, Step, Timestamp};
 
-/// `State::apply`, unless a planted fault changes it.
+/// Calls `State::apply`, altered by the injected bug if there is one.
 pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
     match PLANTED.get() {
         Some(Mutant::DivergentApply) if MEMBER.get() == BROKEN_MEMBER => {
@@ -257,7 +257,7 @@ pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
     }
 }
 
-/// Changes what an entry asks for, where that is what is planted.
+/// Alters a command if the injected bug calls for it.
 fn misread(command: &mut Command, state: &State) {
     match (PLANTED.get(), command) {
         (Some(Mutant::NeverOpensAgain), Command::Execute { steps }) => {
@@ -300,12 +300,12 @@ fn misread(command: &mut Command, state: &State) {
     }
 }
 
-/// What a wall clock makes of the cluster's own time.
+/// Derives cluster time from a wall-clock time.
 pub fn by_wall_clock(time: Timestamp) -> Moment {
     Moment(time.0.saturating_sub(EPOCH))
 }
 
-/// What a leader believes to be the state, where a planted fault lets it believe something else.
+/// Returns the distorted state that the leader plans from, if the injected bug distorts it.
 pub fn view(state: &State) -> Option<State> {
     match PLANTED.get() {
         Some(Mutant::NoFitCheck) => Some(roomy(state)),

@@ -1,11 +1,11 @@
-//! What goes wrong, and how it ends.
+//! Injects faults and recovers from them.
 
 use super::docker::Daemon;
 use super::network::Place;
 use super::seats::Seat;
 use super::world::{Event, Fault, Undo, World};
 
-/// A leader that stood still for longer knows that it did.
+/// A leader detects pauses longer than this.
 const NOTICED_MS: u64 = 2_000;
 
 impl World {
@@ -59,7 +59,7 @@ impl World {
         self.plan_fault(fault);
         let node = self.rng.below(self.options.n_agents as u64) as usize;
         let member = self.rng.range(1, (self.options.n_members + self.options.n_joining) as u64);
-        // A leader that cannot hear the original takes its copy for the one that is left, as it must.
+        // Skip faults that would hide the original agent, because the leader would then rightly accept its copy.
         let hides = match fault {
             Fault::Partition | Fault::Silence | Fault::Pause => self.copied.is_some(),
             Fault::Agent | Fault::Node => self.spares_copied(node),
@@ -93,8 +93,8 @@ impl World {
             }
             Fault::Pause => {
                 let until = self.now + self.lasting(500, 6_000);
-                self.say(format_args!("member {member} stands still until {until}"));
-                // A pause of a moment is nothing that one would notice.
+                self.say(format_args!("server {member} is paused until {until}"));
+                // The leader does not detect very short pauses.
                 let is_felt = until > self.now + NOTICED_MS.min(self.options.loss_after_ms / 4) + 500;
                 if let Some(seat) = self.seats.get_mut(&member) {
                     seat.paused_until = until;
@@ -134,21 +134,21 @@ impl World {
         }
     }
 
-    /// Until an operator has brought another certificate, no new line is taken. One that stands goes on.
+    /// Rejects new connections until the certificate is replaced. Open connections continue.
     fn expire(&mut self, node: usize) {
         let (until, all) = (self.now + self.lasting(2_000, 30_000), self.rng.chance(300));
-        self.say(format_args!("the certificate of n{node} has run out until {until}, all: {all}"));
+        self.say(format_args!("the certificate of n{node} is expired until {until}, all: {all}"));
         for (_, seat) in self.nodes.iter_mut().enumerate().filter(|it| all || it.0 == node) {
             seat.expired_until = until;
         }
     }
 
-    /// Sets a member's wall clock, or all, to a time that is not.
+    /// Makes the wall clock of one server, or of all, jump.
     fn set_clocks(&mut self, member: u64) {
         let hours = *self.rng.pick(&[1, 24, 2 * 365 * 24]);
         let ms = if self.rng.chance(500) { hours * 3_600_000 } else { -hours * 3_600_000 };
         let all = self.rng.chance(300);
-        self.say(format_args!("the clock of member {member} is set by {hours} h to {ms}, all: {all}"));
+        self.say(format_args!("the clock of server {member} jumps by {hours} h ({ms} ms), all: {all}"));
         for (_, seat) in self.seats.iter_mut().filter(|it| all || *it.0 == member) {
             seat.jump_ms = ms;
         }
@@ -162,19 +162,19 @@ impl World {
         self.clocks_right_since.get_or_insert(self.now);
     }
 
-    /// The leader's port for agents is closed to them for a while, or its disk has no room.
+    /// Cuts the leader off from all agents for a while, or fills its disk.
     fn silence(&mut self) {
         let leads = |it: &Seat| it.life.as_ref().is_some_and(|it| it.leader.is_some());
         let Some(id) = self.seats.iter().find(|it| leads(it.1)).map(|it| *it.0) else { return };
         let until = self.now + self.lasting(500, 20_000);
         if self.rng.chance(400) {
-            self.say(format_args!("the disk of member {id} is full until {until}"));
+            self.say(format_args!("the disk of server {id} is full until {until}"));
             if let Some(seat) = self.seats.get_mut(&id) {
                 seat.full_until = until;
             }
             return;
         }
-        self.say(format_args!("no agent reaches member {id}"));
+        self.say(format_args!("server {id} is cut off from all agents"));
         let one_way = self.rng.chance(300);
         for n in 0..self.options.n_agents {
             self.network.cut(Place::Member(id), Place::Node(n));
@@ -205,7 +205,7 @@ impl World {
             }
         }
         let cut: Vec<_> = all.iter().zip(&side).filter(|it| *it.1).map(|it| *it.0).collect();
-        self.say(format_args!("a partition: {cut:?} are cut off, one way: {one_way}"));
+        self.say(format_args!("partition: {cut:?} are cut off, one-way: {one_way}"));
         let ms = self.lasting(200, 15_000);
         self.after(ms, Event::Undo(Undo::Partition));
     }
@@ -242,9 +242,9 @@ impl World {
         }
     }
 
-    /// From now on nothing goes wrong any more.
+    /// Ends all faults and injects no more.
     fn heal(&mut self) {
-        self.say(format_args!("all is healed"));
+        self.say(format_args!("all faults are healed"));
         self.options.loss = 0;
         self.options.duplicates = 0;
         self.network.heal();
@@ -267,7 +267,7 @@ impl World {
         self.calm = true;
         if self.options.node_gone {
             let n = self.rng.below(self.options.n_agents as u64) as usize;
-            self.say(format_args!("n{n} is gone for good"));
+            self.say(format_args!("n{n} is permanently gone"));
             self.end_agent(n);
             self.nodes[n].engine.power_off();
             self.nodes[n].off = true;

@@ -1,4 +1,4 @@
-//! Users: they put, scale, update, restart, remove, roll back, cancel and kill, and remember what they were told.
+//! The user workload: random puts, scales, updates, restarts, removals, rollbacks, cancels and kills.
 
 use super::rng::Rng;
 use cluster::apply::{DEADLINE_LABEL, ROLLBACK_LABEL};
@@ -11,26 +11,26 @@ use cluster::{
 };
 use std::collections::BTreeMap;
 
-/// One user.
+/// A simulated user.
 #[derive(Clone, Debug, Default)]
 pub struct Client {
-    /// Counts its questions.
+    /// The number of requests sent.
     pub n_asked: u64,
-    /// The question that was not answered yet, and when it gives up.
+    /// The pending request and its deadline.
     pub open: Option<(String, u64)>,
-    /// An order of which nobody could say whether it was carried out: it is sent again.
+    /// A deploy request with an unknown outcome, to be retried.
     pub again: Option<Command>,
 }
 
-/// The apps that users fight over.
+/// The apps that all users contend for.
 const APPS: [&str; 5] = ["/web", "/pay/api", "/pay/db", "/batch", "/x"];
 
-/// One of them.
+/// Picks a random app id.
 pub fn an_app(rng: &mut Rng) -> AppId {
     AppId::parse(APPS[rng.below(APPS.len() as u64) as usize]).expect("a valid id")
 }
 
-/// What a user asks for, after a look at what is there.
+/// Generates a user's next command from the current state.
 pub fn wish(state: &State, rng: &mut Rng) -> Command {
     if rng.chance(70) {
         return hold(state, rng);
@@ -65,7 +65,7 @@ pub fn wish(state: &State, rng: &mut Rng) -> Command {
             spec.run.image = image(rng);
             put(spec, Expect::Any)
         }
-        // Other health checks for what runs.
+        // Change only the health checks.
         50..55 => {
             let mut spec = current();
             spec.policy.health_checks = health_checks(rng);
@@ -112,7 +112,7 @@ fn volume_change(state: &State, app: &App, rng: &mut Rng) -> VolumeChange {
     VolumeChange::Restore { volumes: vec![volume.id], app: volume.app.clone(), replace }
 }
 
-/// Puts apps, or orders them under a name.
+/// Generates a put, or a deploy request with an idempotency key.
 fn put(apps: Vec<(AppSpec, Expect)>, force: bool, rng: &mut Rng) -> Command {
     if rng.chance(500) {
         return Command::PutApps { apps, force };
@@ -121,7 +121,7 @@ fn put(apps: Vec<(AppSpec, Expect)>, force: bool, rng: &mut Rng) -> Command {
     Command::Deploy { order: Box::new(Order { apps, force, once: Some(once), terms: Terms::default() }) }
 }
 
-/// Locks something, pins it, or ends what others or the same user hold. Nothing is held for long: others want to work.
+/// Generates a lock, pin or unlock. Locks are short, so that other users can make progress.
 fn hold(state: &State, rng: &mut Rng) -> Command {
     let locks: Vec<_> = state.locks().collect();
     if !locks.is_empty() && rng.chance(400) {
@@ -145,7 +145,7 @@ fn hold(state: &State, rng: &mut Rng) -> Command {
     }
 }
 
-/// What becomes of the group `/pay`.
+/// Generates a change to the group `/pay`.
 fn group(state: &State, rng: &mut Rng, force: bool) -> Command {
     let pay = PathId::parse("/pay").expect("a valid path");
     match rng.below(4) {
@@ -166,14 +166,14 @@ fn group(state: &State, rng: &mut Rng, force: bool) -> Command {
     }
 }
 
-/// What an app depends on, if on anything; circles are refused.
+/// Picks an app's dependencies. The cluster rejects any cycles.
 fn dependencies(app: &AppId, rng: &mut Rng) -> Vec<PathId> {
     let other = *rng.pick(&["/web", "/pay/db", "/pay", "/batch"]);
     let depends = rng.chance(250) && other != app.as_str();
     depends.then(|| PathId::parse(other).expect("a valid path")).into_iter().collect()
 }
 
-/// Some deployments are given little time.
+/// Gives some deployments a short deadline.
 fn patience(rng: &mut Rng) -> BTreeMap<String, String> {
     let mut labels = BTreeMap::new();
     if rng.chance(300) {
@@ -232,12 +232,12 @@ fn spec(app: &AppId, rng: &mut Rng) -> AppSpec {
     };
     spec.policy.readiness_checks = if asked { vec![readiness_check()] } else { Vec::new() };
     spec.policy.dependencies = dependencies(app, rng);
-    // One app has data, another one sometimes.
+    // `/pay/db` always has a volume, and `/x` sometimes.
     let stays = app.as_str() == "/pay/db" || (app.as_str() == "/x" && rng.chance(300));
     if stays { resident(spec) } else { spec }
 }
 
-/// The app with a persistent volume, and the rules that come with it.
+/// Adds a persistent volume and the settings that it requires.
 fn resident(mut spec: AppSpec) -> AppSpec {
     let volume = PersistentVolume { container_path: "data".to_owned(), size_mib: 2_048, mode: VolumeMode::Rw };
     spec.run.volumes.push(Volume::Persistent(volume));
@@ -278,7 +278,7 @@ fn readiness_check() -> ReadinessCheck {
 /// The path of a health check that no instance ever passes.
 pub const WRONG_PATH: &str = "/wrong";
 
-/// What instances are asked from now on: nothing, the same in other words, or what none can answer.
+/// Picks new health checks: none, an equivalent one, or one that always fails.
 fn health_checks(rng: &mut Rng) -> Vec<HealthCheck> {
     match *rng.pick(&["", "/health", "/healthz", "/alive", WRONG_PATH]) {
         "" => Vec::new(),

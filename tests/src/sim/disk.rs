@@ -1,4 +1,4 @@
-//! A member's disk: forgets what was not synced, and can end the process in the middle of a write.
+//! A simulated disk that loses unsynced data and can cut the power during a write.
 
 use crate::mutants::{self, Mutant};
 use scheduler::log::{Disk, Memory};
@@ -6,32 +6,32 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// The disk of one member. Clones share the same files.
+/// One server's disk. Clones share the same files.
 #[derive(Clone, Debug)]
 pub struct Platter {
     memory: Memory,
-    /// After so many more operations the process ends; 0: it does not.
+    /// The number of operations until the power is cut, or 0 for never.
     fuse: Arc<AtomicU64>,
 }
 
 impl Platter {
-    /// An empty disk.
+    /// Creates an empty disk.
     pub fn new() -> Self {
         Self { memory: Memory::new(), fuse: Arc::default() }
     }
 
-    /// Lets the process end at the `n`-th operation from now on.
+    /// Cuts the power at the `n`-th operation from now.
     pub fn light(&self, n: u64) {
         self.fuse.store(n, Ordering::Relaxed);
     }
 
-    /// Cuts the power; `choose` decides what of the unsynced is kept.
+    /// Simulates a crash. `choose` decides which unsynced data survives.
     pub fn crash(&self, choose: impl FnMut(u64) -> u64) {
         self.fuse.store(0, Ordering::Relaxed);
         self.memory.crash(choose);
     }
 
-    /// Whether the process has ended in the middle of a write.
+    /// Returns whether the scheduled power cut has happened.
     pub fn is_burnt(&self) -> bool {
         self.fuse.load(Ordering::Relaxed) == 1
     }
@@ -40,7 +40,7 @@ impl Platter {
         let left = self.fuse.load(Ordering::Relaxed);
         match left {
             0 => Ok(()),
-            1 => Err(io::Error::other("the power is cut")),
+            1 => Err(io::Error::other("power cut")),
             _ => {
                 self.fuse.store(left - 1, Ordering::Relaxed);
                 Ok(())

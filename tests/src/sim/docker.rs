@@ -1,133 +1,133 @@
-//! A simulated Docker engine: containers that start, end, fail to start and are removed behind one's back.
+//! A simulated Docker daemon whose containers can exit, fail to start or be removed externally.
 //!
-//! What a container does is decided by its image's name, so that a test can ask for trouble:
+//! The image name selects a container's behaviour:
 //!
-//! | image | its container |
+//! | Image | Behaviour |
 //! |---|---|
-//! | `web:…` | serves soon after its start |
-//! | `slow:…` | serves late, and takes the whole grace period to stop |
-//! | `sick:…` | runs, and never passes a health check |
-//! | `busy:…` | serves soon after its start, and never says that it is ready |
-//! | `crash:…` | ends with code 1 soon after its start |
-//! | `brief:…` | serves soon after its start, and ends with code 1 some seconds later |
-//! | `job:…` | ends with code 0 some seconds after its start |
-//! | `faint:…` | serves soon after its start, and no more some seconds later |
-//! | `missing:…` | is never there: the image cannot be pulled |
+//! | `web:…` | becomes healthy quickly |
+//! | `slow:…` | becomes healthy late, and takes the full grace period to stop |
+//! | `sick:…` | runs but never passes a health check |
+//! | `busy:…` | becomes healthy quickly but never ready |
+//! | `crash:…` | exits with code 1 soon after starting |
+//! | `brief:…` | becomes healthy quickly, then exits with code 1 after a few seconds |
+//! | `job:…` | exits with code 0 after a few seconds |
+//! | `faint:…` | becomes healthy quickly, then unhealthy after a few seconds |
+//! | `missing:…` | cannot be pulled |
 
 use super::rng::Rng;
 use agent_core::Maker;
 use cluster::{InstanceId, NodeId, Protocol, Resources};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// One node's engine.
+/// One node's Docker daemon and host state.
 #[derive(Clone, Debug)]
 pub struct Engine {
-    /// What the machine has.
+    /// The host's resources.
     pub capacity: Resources,
-    /// Whether the daemon answers.
+    /// The daemon's availability.
     pub daemon: Daemon,
-    /// Whether containers survive the end of the daemon.
+    /// Whether containers keep running when the daemon stops.
     pub live_restore: bool,
     /// All containers by name.
     pub containers: BTreeMap<String, Container>,
-    /// What it never does, whoever asks, while others do.
+    /// A permanent defect of this daemon, if any.
     pub sick: Option<Sickness>,
-    /// What it was asked while it hung.
+    /// Requests received while it was hung.
     pub backlog: Vec<Request>,
-    /// The volumes on the machine's disk, by reservation.
+    /// The volumes on the host's disk, by reservation.
     pub volumes: BTreeSet<InstanceId>,
-    /// Whether the machine has a Consul agent.
+    /// Whether the host runs a Consul agent.
     pub consul: bool,
-    /// The instances that it lists, each with the agent that had it do so and the name of that one's node.
+    /// The instances registered in Consul, each with the agent id and node name that registered it.
     pub registered: BTreeMap<InstanceId, (u64, NodeId)>,
     images: BTreeSet<String>,
 }
 
-/// What an engine that is broken does not do.
+/// A permanent defect of a daemon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sickness {
-    /// It makes no containers, as one without a free network.
+    /// Creates fail, as when no network is available.
     Creates,
-    /// It starts none, as one whose runtime is broken.
+    /// Starts fail, as with a broken runtime.
     Starts,
 }
 
-/// Whether a daemon answers.
+/// A daemon's availability.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Daemon {
-    /// It does.
+    /// It responds.
     Up,
-    /// It takes requests and never answers.
+    /// It accepts requests but never responds.
     Hung,
-    /// Nobody listens.
+    /// It refuses connections.
     Down,
 }
 
-/// One container.
+/// A simulated container.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Container {
-    /// The instance it was made for: its label.
+    /// The instance id from its labels.
     pub instance: InstanceId,
-    /// Who made it, and for which app: its other labels.
+    /// The creator and app from its labels.
     pub maker: Maker,
-    /// What it was made of.
+    /// Its image.
     pub image: String,
-    /// What it takes.
+    /// Its resource limits.
     pub resources: Resources,
-    /// Host ports it binds while it runs, each by its transports.
+    /// The host ports that it binds while running.
     pub ports: Vec<(u16, Protocol)>,
-    /// The reservation whose volume it has, if it has one.
+    /// The reservation whose volume it mounts, if any.
     pub volume: Option<InstanceId>,
-    /// How far it is.
+    /// Its lifecycle phase.
     pub phase: Phase,
     /// When it last started.
     pub started_at: u64,
-    /// Counts its starts: an end that was planned for an earlier one does not count.
+    /// The number of starts. An exit scheduled for an earlier start is ignored.
     pub n_starts: u32,
 }
 
-/// How far a container is.
+/// A container's lifecycle phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// Made, never started.
+    /// Created but never started.
     Created,
-    /// It runs.
+    /// Running.
     Running,
-    /// It ended.
+    /// Exited.
     Exited {
-        /// With this code.
+        /// The exit code.
         code: i64,
-        /// By the kernel, for want of memory.
+        /// Whether it was OOM-killed.
         oom: bool,
     },
 }
 
-/// What is asked of an engine.
+/// A request to the daemon.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// All containers of ours.
+    /// Lists the cluster's containers.
     List,
-    /// Fetch an image.
+    /// Pulls an image.
     Pull(String),
-    /// Make a container of that name.
+    /// Creates a container with this name.
     Create(String, Box<Container>),
-    /// Start it.
+    /// Starts a container.
     Start(String),
-    /// End it; after so many milliseconds by force.
+    /// Stops a container, with a grace period in milliseconds.
     Stop(String, u64),
-    /// Remove it. It must not run.
+    /// Removes a container that is not running.
     Remove(String),
 }
 
-/// What an engine answers.
+/// The daemon's response.
 pub type Answer = Result<Vec<(String, Container)>, Trouble>;
 
-/// Why an engine does not do as asked.
+/// The reason that a request failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Trouble {
-    /// Nobody listens.
+    /// The daemon is down.
     Down,
-    /// No answer within the deadline. It may have been done.
+    /// The request timed out. It may still have taken effect.
     Timeout,
     /// There is no such image.
     NoImage,
@@ -135,27 +135,27 @@ pub enum Trouble {
     NoContainer,
     /// There is no such volume.
     NoVolume,
-    /// There is one of that name already.
+    /// The name is already in use.
     NameTaken,
-    /// A container that runs has this host port.
+    /// A running container has bound this host port.
     PortTaken(u16),
-    /// It still runs.
+    /// The container is still running.
     Runs,
-    /// Something else, as engines have it.
+    /// Any other error.
     Broken,
 }
 
-/// How likely things go wrong, of a thousand.
+/// Failure rates, per thousand.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Luck {
-    /// Starts.
+    /// The rate of failed starts.
     pub start_fails: u64,
-    /// Pulls.
+    /// The rate of failed pulls.
     pub pull_fails: u64,
 }
 
 impl Engine {
-    /// An engine without containers.
+    /// Creates a daemon without containers.
     pub fn new(capacity: Resources, live_restore: bool) -> Self {
         Self {
             capacity,
@@ -171,7 +171,7 @@ impl Engine {
         }
     }
 
-    /// Carries out a request.
+    /// Performs a request.
     pub fn perform(&mut self, request: &Request, now: u64, luck: Luck, rng: &mut Rng) -> Answer {
         match request {
             Request::List => return Ok(self.containers.iter().map(|(name, it)| (name.clone(), it.clone())).collect()),
@@ -203,7 +203,7 @@ impl Engine {
             Request::Stop(name, _) => {
                 let container = self.containers.get_mut(name).ok_or(Trouble::NoContainer)?;
                 if container.phase == Phase::Running {
-                    // Who does not listen is killed when his time is over.
+                    // A container that ignores SIGTERM is killed after the grace period.
                     let code = if container.image.starts_with("slow:") { 137 } else { 143 };
                     container.phase = Phase::Exited { code, oom: false };
                 }
@@ -242,7 +242,7 @@ impl Engine {
         Ok(())
     }
 
-    /// A container that runs ends, by itself or because of the kernel. Nothing where there is none.
+    /// Makes a running container exit. Returns `None` if it does not exist.
     pub fn end(&mut self, name: &str, code: i64, oom: bool) -> Option<&Container> {
         let container = self.containers.get_mut(name)?;
         if container.phase == Phase::Running {
@@ -251,7 +251,7 @@ impl Engine {
         Some(container)
     }
 
-    /// The daemon ends, and with it all containers where it was not told otherwise.
+    /// Stops the daemon, and all containers unless live-restore is on.
     pub fn end_daemon(&mut self) {
         self.daemon = Daemon::Down;
         self.backlog.clear();
@@ -260,17 +260,17 @@ impl Engine {
         }
     }
 
-    /// The machine loses power.
+    /// Cuts the host's power.
     pub fn power_off(&mut self) {
         self.daemon = Daemon::Down;
         self.backlog.clear();
         for container in self.containers.values_mut().filter(|it| it.phase == Phase::Running) {
-            // What the engine says of those that it finds dead when it starts.
+            // Docker reports 255 for containers that it finds dead at startup.
             container.phase = Phase::Exited { code: 255, oom: false };
         }
     }
 
-    /// How many milliseconds a request takes.
+    /// Returns a request's latency in milliseconds.
     pub fn latency(&self, request: &Request, rng: &mut Rng) -> u64 {
         match request {
             Request::List => rng.range(1, 20),
@@ -287,7 +287,7 @@ impl Engine {
 }
 
 impl Container {
-    /// Whether it passes its health checks.
+    /// Returns whether it passes its health checks.
     pub fn serves(&self, now: u64) -> bool {
         let after = if self.image.starts_with("slow:") { 3_000 } else { 400 };
         let until = if self.image.starts_with("faint:") { self.started_at + 2_000 } else { u64::MAX };
@@ -295,17 +295,17 @@ impl Container {
         self.phase == Phase::Running && !self.image.starts_with("sick:") && in_time
     }
 
-    /// Whether it says that it is ready.
+    /// Returns whether it passes its readiness checks.
     pub fn is_ready(&self, now: u64) -> bool {
         self.serves(now) && !self.image.starts_with("busy:") && now >= self.started_at + 1_500
     }
 
-    /// With which code it ends by itself.
+    /// Returns its exit code when it exits on its own.
     pub fn exit_code(&self) -> i64 {
         i64::from(!self.image.starts_with("job:"))
     }
 
-    /// After how long it ends by itself, if it does.
+    /// Returns how long it runs before exiting on its own, if it does.
     pub fn ends_after(&self, rng: &mut Rng) -> Option<u64> {
         match self.image.split(':').next() {
             Some("crash") => Some(rng.range(100, 1_500)),

@@ -1,7 +1,7 @@
-//! What agents send out for: to their Docker engine, and to their instances.
+//! Simulates an agent's I/O: requests to Docker and probes of instances.
 //!
-//! A start is several steps, as in reality: fetch the image, make the container, start it, and clean up when that
-//! fails; an agent that ends in between leaves what was done.
+//! As in production, a start has several steps: pull, create, start, and clean up on failure. An agent that crashes in
+//! between leaves the finished steps behind.
 
 use super::client::WRONG_PATH;
 use super::docker::{Container, Daemon, Luck, Phase, Request, Trouble};
@@ -13,7 +13,7 @@ use cluster::{Evidence, HealthAnswer, InstanceId, LogLine, ReadinessResponse, St
 use model::protocol::Assignment;
 use std::sync::Arc;
 
-/// Something on its way to an engine or an instance.
+/// An in-flight request to Docker or to an instance.
 #[derive(Debug)]
 pub(super) enum Errand {
     List {
@@ -34,7 +34,7 @@ pub(super) enum Errand {
         order: Box<Assignment>,
         name: String,
     },
-    /// After a start that failed, and why it did.
+    /// Removes the container after a failed start. `message` is the start error.
     Clean {
         instance: InstanceId,
         name: String,
@@ -44,7 +44,7 @@ pub(super) enum Errand {
         instance: InstanceId,
         grace_ms: u64,
     },
-    /// Read what it left behind, and keep it.
+    /// Saves the container's diagnostics.
     Keep {
         instance: InstanceId,
         health: Option<HealthAnswer>,
@@ -55,22 +55,22 @@ pub(super) enum Errand {
     Probe {
         instance: InstanceId,
         check: u32,
-        /// Whether what is asked can be answered at all.
+        /// Whether the probe uses a path that always fails.
         wrong: bool,
         ends_at: u64,
     },
-    /// Whether an instance is ready.
+    /// A readiness check.
     Ask {
         instance: InstanceId,
         ends_at: u64,
     },
-    /// The node's own disk: no engine is asked.
+    /// Destroys a volume on the node's disk, without Docker.
     Destroy {
         reservation: InstanceId,
     },
 }
 
-/// A request to an engine that takes longer has failed.
+/// The timeout for Docker requests.
 const DEADLINE_MS: u64 = 5_000;
 
 impl World {
@@ -114,7 +114,7 @@ impl World {
         self.after(ms, Event::Docker { node: n, incarnation, errand, timeout });
     }
 
-    /// An errand is done, or took too long.
+    /// Handles a request that completed or timed out.
     pub(super) fn errand_done(&mut self, n: usize, incarnation: u64, errand: Errand, timeout: bool) {
         if let Errand::Probe { instance, check, wrong, ends_at } = errand {
             if self.nodes[n].incarnation == incarnation {
@@ -129,7 +129,7 @@ impl World {
         let request = self.request_of(n, &errand);
         let answer = match self.daemon(n) {
             Daemon::Down => Err(Trouble::Down),
-            // What nobody answered may be done when the daemon wakes up.
+            // A request that timed out may still run when the daemon recovers.
             Daemon::Hung => {
                 if self.rng.chance(500) {
                     self.nodes[n].engine.backlog.push(request);
@@ -145,7 +145,7 @@ impl World {
         self.bring_back(n, errand, answer);
     }
 
-    /// Brings an engine's answer to its agent, or takes the next step.
+    /// Passes Docker's response to the agent, or starts the next step.
     fn bring_back(&mut self, n: usize, errand: Errand, answer: super::docker::Answer) {
         let away = matches!(answer, Err(Trouble::Down | Trouble::Timeout));
         let message = format!("{:?}", answer.as_ref().err());
@@ -233,7 +233,7 @@ impl World {
         self.agent_takes(n, input);
     }
 
-    /// Keeps what a container left behind, and tells the checkers.
+    /// Saves a container's diagnostics and notifies the checkers.
     fn keep(&mut self, n: usize, instance: InstanceId, health: Option<HealthAnswer>) -> Keeping {
         let name = instance.to_string();
         let Some(container) = self.nodes[n].engine.containers.get(&name) else { return Keeping::Gone };
@@ -244,23 +244,23 @@ impl World {
         if mutants::planted(Mutant::RemovesBeforeEvidence) {
             return Keeping::Safe(Arc::default());
         }
-        // Once is an accident; what can never be had is given up.
+        // Fail at most once per instance, because the agent gives up on persistent failures.
         if !self.calm && self.rng.chance(50) && self.nodes[n].unread.insert(instance) {
-            let message = "its log cannot be read".to_owned();
+            let message = "cannot read the container log".to_owned();
             return Keeping::Partly { message, evidence: Arc::default() };
         }
         let (id, engine) = (self.nodes[n].id(), self.nodes[n].engine.clone());
         let did = Did::Kept(&name, instance);
         self.say(format_args!("n{n}: {did:?}"));
         self.see(&Fact::Docker { node: &id, did, engine: &engine });
-        let line = LogLine { at: String::new(), stream: Stream::Stderr, text: format!("last words of {name}") };
+        let line = LogLine { at: String::new(), stream: Stream::Stderr, text: format!("last log line of {name}") };
         Keeping::Safe(Arc::new(Evidence { exit_code, out_of_memory, health, lines: vec![line], ..Evidence::default() }))
     }
 
-    /// An instance said whether it is ready, or a node's volumes are destroyed.
+    /// Completes a readiness check or the destruction of a volume.
     fn outside_answers(&mut self, n: usize, incarnation: u64, errand: &Errand) {
         if let Errand::Destroy { reservation } = *errand {
-            // Done also where the agent has ended meanwhile.
+            // This takes effect even if the agent has crashed since.
             if !mutants::planted(Mutant::KeepsVolumes) {
                 self.destroy_volume(n, reservation);
             }
@@ -285,7 +285,7 @@ impl World {
         self.agent_takes(n, input);
     }
 
-    /// What a health check says; some are missed for no reason.
+    /// Returns the result of a health check. Some time out at random.
     fn outcome(&mut self, n: usize, instance: InstanceId, wrong: bool, ends_at: u64) -> Outcome {
         let missed = !self.calm && self.rng.chance(self.options.missed_probes);
         let containers = &self.nodes[n].engine.containers;
@@ -295,12 +295,12 @@ impl World {
             Some(_) if mutants::planted(Mutant::BelievesEveryProbe) => Outcome::Success,
             Some(it) if !it.serves(self.now) => Outcome::Failure("answered 503".to_owned()),
             Some(_) if wrong => Outcome::Failure("answered 404".to_owned()),
-            Some(_) if missed || self.now > ends_at => Outcome::Failure("no answer in time".to_owned()),
+            Some(_) if missed || self.now > ends_at => Outcome::Failure("timed out".to_owned()),
             Some(_) => Outcome::Success,
         }
     }
 
-    /// The agent makes a volume before it makes the container; one that is there stays as it is.
+    /// Creates the volume before the container, unless it exists.
     fn make_volume(&mut self, n: usize, reservation: InstanceId) {
         if self.nodes[n].engine.volumes.insert(reservation) {
             self.tell_volume(n, Did::MadeVolume(reservation));
@@ -323,7 +323,7 @@ impl World {
         self.nodes[n].engine.containers.get(name).map_or(Known::Absent, known)
     }
 
-    /// Lets an engine carry out a request, and tells the checkers.
+    /// Performs a Docker request and notifies the checkers.
     fn perform(&mut self, n: usize, request: &Request) -> super::docker::Answer {
         let luck = Luck { start_fails: self.options.start_fails, pull_fails: self.options.pull_fails };
         let luck = if self.calm { Luck::default() } else { luck };
@@ -370,7 +370,7 @@ impl World {
         }
     }
 
-    /// Docker's event about a container: mostly soon, sometimes never.
+    /// Schedules a Docker event for the container. Some events are lost.
     fn hint(&mut self, n: usize, instance: InstanceId) {
         if self.rng.chance(800) {
             let ms = self.rng.range(1, 100);
@@ -378,7 +378,7 @@ impl World {
         }
     }
 
-    /// Docker's event that a container ended; sometimes it says no more than that something happened, or nothing.
+    /// Schedules a Docker exit event. Sometimes it is only a generic event, or is lost.
     fn died(&mut self, n: usize, instance: InstanceId, code: i64, out_of_memory: bool) {
         if self.rng.chance(300) {
             return self.hint(n, instance);
@@ -387,22 +387,22 @@ impl World {
         self.after(ms, Event::Told { node: n, input: Input::Died { instance, exit } });
     }
 
-    /// An event reaches the agent.
+    /// Delivers a Docker event to the agent.
     pub(super) fn docker_tells(&mut self, n: usize, input: Input) {
         if self.daemon(n) == Daemon::Up {
             self.agent_takes(n, input);
         }
     }
 
-    /// A daemon that woke up does what it was asked meanwhile.
+    /// Runs the requests that queued up while the daemon was hung.
     pub(super) fn work_off(&mut self, n: usize) {
         for request in std::mem::take(&mut self.nodes[n].engine.backlog) {
-            // Nobody waits for the answer any more.
+            // The caller has already timed out.
             let _ = self.perform(n, &request);
         }
     }
 
-    /// A container ends by itself.
+    /// Handles a container that exits on its own.
     pub(super) fn container_ends(&mut self, n: usize, name: &str, n_starts: u32) {
         let engine = &mut self.nodes[n].engine;
         let running = engine.containers.get(name).filter(|it| it.n_starts == n_starts && it.phase == Phase::Running);
@@ -412,7 +412,7 @@ impl World {
         }
     }
 
-    /// Something happens to one of a node's containers.
+    /// Kills or removes a random container on the node.
     pub(super) fn hurt_container(&mut self, n: usize) {
         let names: Vec<String> = self.nodes[n].engine.containers.keys().cloned().collect();
         if names.is_empty() {
@@ -431,13 +431,13 @@ impl World {
                 self.nodes[n].gone.extend(gone);
             }
             let engine = self.nodes[n].engine.clone();
-            // Somebody else did: nobody could keep anything.
+            // An external removal leaves no diagnostics to save.
             self.see(&Fact::Docker { node: &id, did: Did::Kept(&name, instance), engine: &engine });
             self.see(&Fact::Docker { node: &id, did: Did::Removed(&name, instance), engine: &engine });
         } else if ran {
             it.phase = Phase::Exited { code: 137, oom };
         }
-        self.say(format_args!("n{n}: container {name} is hurt, removed: {removed}"));
+        self.say(format_args!("n{n}: fault in container {name}, removed: {removed}"));
         if ran && !removed {
             self.died(n, instance, 137, oom);
         } else if !mutants::planted(Mutant::ListsWhatIsGone) {
@@ -464,7 +464,7 @@ impl World {
         }
     }
 
-    /// What only planted faults do: ends containers that nobody ordered to end.
+    /// Stops containers without a stop command. Only injected bugs call this.
     pub(super) fn stop_all(&mut self, n: usize, which: impl Fn(InstanceId) -> bool) {
         let ids: Vec<_> =
             self.nodes[n].engine.containers.values().map(|it| it.instance).filter(|it| which(*it)).collect();
@@ -497,7 +497,7 @@ fn container_of(order: &Assignment, maker: Maker) -> Container {
     }
 }
 
-/// The container that a request is about.
+/// Returns the name of the container that a request targets.
 fn subject(request: &Request) -> Option<&String> {
     match request {
         Request::List | Request::Pull(_) => None,

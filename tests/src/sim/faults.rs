@@ -1,110 +1,111 @@
-//! How bad a world is: plain numbers, drawn from its seed.
+//! The parameters of a simulation run, drawn from its seed.
 //!
-//! Each world has a random subset of the faults, at random rates (swarm testing): a world without partitions but with
-//! a disk that tears every tail finds other bugs than one that has a little of everything.
+//! Each run enables a random subset of faults at random rates (swarm testing). A run with no partitions but constant
+//! torn writes finds different bugs than one with a little of everything.
 
 use super::life::Life;
 use super::rng::Rng;
 use crate::mutants::Mutant;
 use cluster::state::level::{LEVEL, MEMBERS};
 
-/// The shape and the faults of one world. A rate is the mean time between two such faults in milliseconds; 0: never.
+/// The cluster size and fault rates of one run. A fault's `_ms` field is the mean interval between occurrences, or 0
+/// for never.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// Members of the control plane.
+    /// Initial servers.
     pub n_members: usize,
-    /// Members that come later, each to take the place of another one.
+    /// Servers that join later, each replacing another.
     pub n_joining: usize,
-    /// A member comes or goes.
+    /// Membership changes.
     pub group_ms: u64,
-    /// Nodes with an agent and a Docker engine.
+    /// Nodes, each with an agent and a Docker daemon.
     pub n_agents: usize,
-    /// Users.
+    /// Simulated users.
     pub n_clients: usize,
-    /// From the start to the end of all faults and all requests.
+    /// The duration of faults and requests.
     pub storm_ms: u64,
-    /// From then on, the longest time until everything must be as wanted.
+    /// The time allowed for convergence afterwards.
     pub settle_ms: u64,
-    /// From one request of a client to its next.
+    /// A user's think time between requests.
     pub think_ms: u64,
-    /// Messages take so long, from and to.
+    /// Minimum and maximum message delay.
     pub delay_ms: (u64, u64),
-    /// So many of a thousand messages are lost.
+    /// Lost messages, per thousand.
     pub loss: u64,
-    /// So many of a thousand messages between members arrive twice.
+    /// Duplicated messages between servers, per thousand.
     pub duplicates: u64,
-    /// Whether messages between members may overtake each other.
+    /// Whether messages between servers may be reordered.
     pub reorder: bool,
     /// Partitions, symmetric or one-way.
     pub partition_ms: u64,
-    /// Power cuts of a member, or of all.
+    /// Power cuts of one server or of all.
     pub crash_ms: u64,
-    /// So many of a thousand crashes happen in the middle of a write.
+    /// Crashes that happen during a write, per thousand.
     pub torn: u64,
-    /// A member stands still for some seconds.
+    /// Server pauses of a few seconds.
     pub pause_ms: u64,
-    /// Writing to disk takes so long, from and to.
+    /// Minimum and maximum disk write latency.
     pub disk_ms: (u64, u64),
-    /// Restarts of an agent's process.
+    /// Agent restarts.
     pub agent_ms: u64,
-    /// A Docker daemon hangs or ends for some seconds.
+    /// Docker daemon hangs or outages of a few seconds.
     pub daemon_ms: u64,
-    /// A container ends by itself, of want of memory, or is removed by somebody.
+    /// Container crashes, OOM kills and external removals.
     pub container_ms: u64,
-    /// So many of a thousand starts fail.
+    /// Failed starts, per thousand.
     pub start_fails: u64,
-    /// So many of a thousand pulls fail.
+    /// Failed pulls, per thousand.
     pub pull_fails: u64,
-    /// So many of a thousand probes get no answer, whoever is asked.
+    /// Probes that time out regardless of health, per thousand.
     pub missed_probes: u64,
-    /// How long a new instance must live before it counts.
+    /// The minimum healthy time.
     pub min_live_ms: u64,
-    /// A whole node is off for some time: agent and daemon.
+    /// Temporary outages of a whole node.
     pub node_ms: u64,
-    /// One node goes at the end of all faults and never comes back.
+    /// Whether one node disappears permanently when the faults stop.
     pub node_gone: bool,
-    /// The engine of this node never makes or starts what others can, also when all faults have ended.
+    /// A node whose daemon can never create or start containers, even after the faults stop.
     pub sick_node: Option<usize>,
-    /// The clocks of members differ by up to this.
+    /// Maximum clock skew between servers.
     pub skew_ms: u64,
-    /// The clock of a member, or of all, is set to another hour, day or year.
+    /// Clock jumps of hours, days or years, on one server or all.
     pub clock_ms: u64,
-    /// So many of a thousand ticks of a member are left out.
+    /// Skipped server ticks, per thousand.
     pub skipped_ticks: u64,
-    /// A member makes a snapshot after so many entries.
+    /// Entries between snapshots.
     pub snapshot_entries: u64,
     /// Size of a log segment.
     pub segment_bytes: u64,
-    /// Whether agents have a Consul to tell.
+    /// Whether nodes run Consul.
     pub consul: bool,
-    /// A node is given up after so long a silence.
+    /// The heartbeat timeout.
     pub loss_after_ms: u64,
-    /// Agents and the leader are cut off from each other for some seconds, or a member's disk is full.
+    /// Faults that cut the leader off from all agents or fill its disk, for a few seconds.
     pub silence_ms: u64,
-    /// The directory of a node's agent is copied to another machine, for some seconds.
+    /// Temporary copies of an agent's data directory to another host.
     pub copy_ms: u64,
-    /// The certificate of an agent runs out, or those of all.
+    /// Certificate expiries, of one agent or of all.
     pub expiry_ms: u64,
-    /// An operator has all orphans removed.
+    /// Operator actions: cordons and orphan removal.
     pub operator_ms: u64,
-    /// So many of a thousand agents that end start under another name.
+    /// Agent restarts that change the node name, per thousand.
     pub renames: u64,
-    /// So many of a thousand lost nodes are forgotten before they come back.
+    /// Lost nodes that are removed before they return, per thousand.
     pub forgets: u64,
-    /// Whether nodes begin with containers of an earlier life.
+    /// Whether nodes start with orphans from an earlier cluster.
     pub strangers: bool,
-    /// The longest frame that agents take.
+    /// The agents' maximum frame size.
     pub frame_bytes: usize,
-    /// The level of formats that the founders' program reads. Each of them has the newest from its second start on.
+    /// The format version that the initial servers support. Each upgrades to the latest at its first restart.
     pub first_level: u32,
-    /// How time passes.
+    /// The time scale.
     pub life: Life,
 }
 
 impl Options {
-    /// What a seed makes of a world.
+    /// Draws random parameters.
     pub fn draw(rng: &mut Rng) -> Self {
-        // Most worlds are of the size that most clusters are.
+        // Favour the most common cluster size.
         let n_members = *rng.pick(&[1, 3, 3, 3, 3, 3, 5]);
         let slow_disk = rng.chance(300);
         let mut rate = |likely: u64, low: u64, high: u64| if rng.chance(likely) { rng.range(low, high) } else { 0 };
@@ -130,7 +131,7 @@ impl Options {
         let forgets = rate(400, 200, 800);
         let n_agents = rng.range(2, 6) as usize;
         let n_joining = if rng.chance(300) { rng.range(1, 3) as usize } else { 0 };
-        // One of two would be half of all.
+        // With two nodes, one broken node would be half the cluster.
         let sick_node = (n_agents > 2 && rng.chance(250)).then(|| rng.below(n_agents as u64) as usize);
         Self {
             n_members,
@@ -143,7 +144,7 @@ impl Options {
             settle_ms: 180_000,
             think_ms: rng.range(500, 8_000),
             delay_ms: (1, rng.range(2, 80)),
-            // A copy is judged where whoever lives is heard.
+            // Duplicate detection can only be checked without message loss.
             loss: if copy_ms > 0 { 0 } else { loss },
             duplicates,
             reorder: rng.chance(300),
@@ -181,18 +182,18 @@ impl Options {
         }
     }
 
-    /// Has every tenth world begin with an earlier version, each of them in turn, and certificates run out in another tenth.
-    /// Nothing is drawn for it, so that all other seeds tell the same stories with it and without.
+    /// Starts every tenth seed on an older format version, cycling through them, and enables certificate expiry for
+    /// another tenth. It draws no random numbers, so other seeds are unaffected.
     pub fn age(&mut self, seed: u64) {
         match seed % 10 {
             6 => self.first_level = MEMBERS + (seed / 10) as u32 % (LEVEL - MEMBERS),
-            // A copy is judged where whoever lives is heard.
+            // Duplicate detection can only be checked if both agents can connect.
             3 => (self.expiry_ms, self.copy_ms) = (20_000 * self.life.slower, 0),
             _ => {}
         }
     }
 
-    /// Makes the faults likely that a planted one needs to show itself.
+    /// Raises the rates of the faults that expose `mutant`.
     pub fn suit(&mut self, mutant: Mutant) {
         match mutant {
             Mutant::AckBeforeSync | Mutant::ForgetfulDisk => {
@@ -227,7 +228,7 @@ impl Options {
                 self.node_gone = false;
             }
             Mutant::SendsWithoutBound => {
-                // Much is written while a member is away, and the log keeps it.
+                // Write a lot while a server is partitioned, and keep it in the log.
                 self.n_members = 3;
                 self.n_clients = 3;
                 self.think_ms = 50;
@@ -235,7 +236,7 @@ impl Options {
                 self.snapshot_entries = 5_000;
             }
             Mutant::CountsAtOnce => self.min_live_ms = 5_000,
-            // Who gets no answer asks again.
+            // Crashes make clients retry.
             Mutant::ForgetsOrders => (self.crash_ms, self.think_ms) = (4_000, 500),
             Mutant::KeepsSessions => {
                 self.n_members = 3;
@@ -249,10 +250,10 @@ impl Options {
             }
             Mutant::WaitsAsLongAsEver => {
                 self.n_members = 3;
-                // Of more none would be given up at once.
+                // With more nodes, the circuit breaker would prevent the losses.
                 (self.n_agents, self.sick_node) = (3, None);
                 self.loss_after_ms = 2_000;
-                // A leader that is cut off falls silent; one that crashes hangs up, which needs no patience.
+                // Use only partitions: a crashed leader closes its connections, which agents notice without a timeout.
                 (self.partition_ms, self.crash_ms, self.pause_ms, self.silence_ms) = (6_000, 0, 0, 0);
                 self.loss = 0;
             }
@@ -279,7 +280,7 @@ impl Options {
             Mutant::AssignsInOneFrame => self.frame_bytes = 1 << 11,
             Mutant::AnswersFromMemory => self.think_ms = 500,
             Mutant::IgnoresExpectations => {
-                // Many decide by what others have changed meanwhile.
+                // Make many changes act on stale reads.
                 self.n_members = 3;
                 self.n_clients = 3;
                 self.think_ms = 100;

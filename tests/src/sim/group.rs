@@ -1,4 +1,4 @@
-//! Members that come and go.
+//! Simulated membership changes.
 
 use super::nodes::address_of;
 use super::world::World;
@@ -6,17 +6,16 @@ use cluster::{Command, Member, State};
 use std::collections::BTreeMap;
 
 impl World {
-    /// Every member that there ever is: those that found the cluster, and those that come later.
+    /// Returns the ids of all servers, including those that join later.
     pub(super) fn all_members(&self) -> impl Iterator<Item = u64> + use<> {
         1..=(self.options.n_members + self.options.n_joining) as u64
     }
 
-    /// Those that found the cluster.
     pub(super) fn founders(&self) -> BTreeMap<u64, Member> {
         (1..=self.options.n_members as u64).map(|it| (it, member(it))).collect()
     }
 
-    /// The states of those that belong to the cluster now.
+    /// Returns the states of the current members.
     pub(super) fn states(&self) -> Vec<(u64, State)> {
         let all = self.seats.iter().filter_map(|(id, it)| it.state().map(|state| (*id, state.clone())));
         let mut all: Vec<_> = all.collect();
@@ -31,7 +30,7 @@ impl World {
         all
     }
 
-    /// An operator adds a member that has not been there, or else removes one, with all that it has.
+    /// Adds a server that has not joined yet, or else removes one, as an operator would.
     pub(super) fn change_members(&mut self) {
         let Some((leader, state)) = self.a_leader() else { return };
         let there: Vec<u64> = state.members().keys().copied().collect();
@@ -41,16 +40,16 @@ impl World {
         let new = self.all_members().find(|it| !there.contains(it) && !state.is_former_member(*it));
         let command = match new {
             Some(id) => Command::AddMembers { members: BTreeMap::from([(id, member(id))]) },
-            // As many as there were at first stay.
+            // Never shrink below the initial size.
             None if there.len() > self.options.n_members => Command::RemoveMember { member: *self.rng.pick(&there) },
             None => return,
         };
-        self.say(format_args!("an operator asks {command:?}"));
+        self.say(format_args!("an operator submits {command:?}"));
         self.operator_asks(leader, &command);
     }
 }
 
-/// What a member says of itself.
+/// Returns a server's membership record.
 pub(super) fn member(id: u64) -> Member {
     Member { link: address_of(id), http: format!("m{id}:8080"), disk: id }
 }

@@ -1,5 +1,4 @@
-//! Who nodes and containers are: machines that are called otherwise, directories that were copied, nodes that were
-//! forgotten, and containers that nobody speaks of.
+//! Faults of node and container identity: renamed hosts, copied data directories, removed nodes and orphans.
 
 use super::docker::{Container, Engine, Phase};
 use super::nodes::NodeSeat;
@@ -11,39 +10,39 @@ use cluster::{ClusterId, Command, CordonTerms, InstanceId, NodeId, Principal, Re
 use model::catalog::{Service, Wish, Writer};
 use std::collections::BTreeSet;
 
-/// A cluster that is no more: its containers carry our labels, and no instance is theirs.
+/// A previous cluster. Its containers have Ekiden labels but no instance.
 const EARLIER_LIFE: ClusterId = ClusterId(0xdead);
 
-/// The identity of an agent that made containers here before, and that no node has.
+/// An agent that once created containers here and belongs to no node.
 const EARLIER_AGENT: u64 = 0xdead;
 
-/// So long after a copy is gone it may still be taken for one that lives: what it said last counts for 15 s, and whoever
-/// was refused asks again within two.
+/// How long a stopped copy may still be considered alive. Its last message counts for 15 s, and a rejected agent
+/// retries within 2 s.
 const COPY_COUNTS_MS: u64 = 25_000;
 
-/// An agent on a copy of another one's directory, which has a machine of its own.
+/// An agent that runs on its own host from a copy of another agent's data directory.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Copied {
-    /// The machine whose directory was copied.
+    /// The host that the directory came from.
     pub(super) original: usize,
-    /// The machine that has the copy.
+    /// The host with the copy.
     pub(super) copy: usize,
-    /// Whether each of the two was turned away, in this order.
+    /// Whether the original and the copy were rejected.
     refused: [bool; 2],
 }
 
 impl World {
-    /// A machine gets another name; its agent's directory stays.
+    /// Renames a host, keeping its agent's data directory.
     pub(super) fn rename_node(&mut self, n: usize) {
         let seat = &mut self.nodes[n];
         seat.n_names += 1;
         seat.description.id = NodeId::new(&format!("n{n}-{}", seat.n_names));
         let name = seat.id();
         self.figures.renames += 1;
-        self.say(format_args!("n{n} is called {name} from now on"));
+        self.say(format_args!("n{n} is renamed to {name}"));
     }
 
-    /// Containers that an agent made in an earlier life of the cluster run on, and Consul has them.
+    /// Adds running containers from a previous cluster, and their Consul registrations.
     pub(super) fn leave_strangers(&mut self, n: usize) {
         let own = self.nodes[n].description.agent;
         for (ordinal, agent) in [own, EARLIER_AGENT].into_iter().enumerate() {
@@ -69,11 +68,11 @@ impl World {
             if consul {
                 engine.registered.insert(instance, (agent, NodeId::new(&node)));
             }
-            self.say(format_args!("n{n} has a container of an earlier life: {instance}"));
+            self.say(format_args!("n{n} has a container from a previous cluster: {instance}"));
         }
     }
 
-    /// A node's own Consul agent is told what to list.
+    /// Applies the desired registrations to the node's Consul agent.
     pub(super) fn register(&mut self, n: usize, wish: &Wish) {
         let (own, name) = (self.nodes[n].description.agent, self.nodes[n].id());
         let registered = &mut self.nodes[n].engine.registered;
@@ -95,24 +94,24 @@ impl World {
         }
     }
 
-    /// Who else has entries at a node's own Consul agent.
+    /// Returns the other agents that have entries in the node's Consul agent.
     pub(super) fn other_writers(&self, n: usize) -> BTreeSet<Writer> {
         let NodeSeat { description, engine, .. } = &self.nodes[n];
         let writers = engine.registered.values().map(|it| it.0).filter(|it| *it != description.agent);
         writers.map(Writer::Agent).collect()
     }
 
-    /// An operator has all orphans removed that a leader knows of.
+    /// Removes all orphans that a leader knows of, as an operator would.
     pub(super) fn remove_orphans(&mut self) {
         let Some((id, state)) = self.a_leader() else { return };
         let instances: Vec<InstanceId> = state.nodes().flat_map(|it| it.orphans.keys().copied()).collect();
         if !instances.is_empty() {
-            self.say(format_args!("an operator has {instances:?} removed"));
+            self.say(format_args!("an operator removes the orphans {instances:?}"));
             self.operator_asks(id, &Command::RemoveOrphans { instances });
         }
     }
 
-    /// An operator closes a node for a while, mostly to have it emptied, or opens it again.
+    /// Cordons a node for a while, usually with a drain, or uncordons it.
     pub(super) fn close_node(&mut self, n: usize) {
         let Some((id, state)) = self.a_leader() else { return };
         let node = self.nodes[n].id();
@@ -122,16 +121,16 @@ impl World {
             reason: String::new(),
             for_ms: Some(self.lasting(1_000, 20_000)),
         });
-        self.say(format_args!("an operator closes {node}, or opens it: {terms:?}"));
+        self.say(format_args!("an operator sets the cordon of {node}: {terms:?}"));
         self.operator_asks(id, &Command::Cordon { node, terms });
     }
 
-    /// An operator forgets a node whose machine is off.
+    /// Removes a lost node, as an operator would.
     pub(super) fn forget_node(&mut self, n: usize) {
         let Some((id, state)) = self.a_leader() else { return };
         let node = self.nodes[n].id();
         if state.node(&node).is_some_and(|it| it.is_lost()) {
-            self.say(format_args!("an operator forgets {node}"));
+            self.say(format_args!("an operator removes {node}"));
             self.operator_asks(id, &Command::RemoveNode { node });
         }
     }
@@ -150,8 +149,8 @@ impl World {
         self.drain(id);
     }
 
-    /// The directory of a node whose agent is at work is copied to another machine, under the same name or another one.
-    /// Nobody else gets into trouble meanwhile: an original that is not heard of for long gives its copy the place.
+    /// Copies a connected agent's data directory to a new host, with the same or another name. Faults that could hide
+    /// the original are suspended meanwhile, because the copy replaces an original that stays unresponsive.
     pub(super) fn copy_node(&mut self, n: usize) {
         let seat = &self.nodes[n];
         let may_be = self.copied.is_none() && self.network.is_whole() && seat.agent.is_some() && seat.welcome;
@@ -170,14 +169,14 @@ impl World {
         self.nodes.push(seat);
         self.copied = Some(Copied { original: n, copy, refused: [false; 2] });
         self.nodes[n].copied_until = u64::MAX;
-        self.say(format_args!("the directory of n{n} is copied to machine {copy}, which is called {name}"));
+        self.say(format_args!("the data directory of n{n} is copied to host {copy}, named {name}"));
         self.see(&Fact::Copied { original: n, copy });
         self.start_agent(copy);
         let ms = self.rng.range(8_000, 25_000);
         self.after(ms, Event::Undo(Undo::Copy));
     }
 
-    /// Somebody has understood, and stops the copy.
+    /// Stops the copy, as an operator would.
     pub(super) fn stop_copy(&mut self) {
         let Some(Copied { original, copy, refused }) = self.copied.take() else { return };
         self.figures.copies += 1;
@@ -192,7 +191,7 @@ impl World {
         self.nodes[original].copied_until = self.now + COPY_COUNTS_MS;
     }
 
-    /// Which member serves a connection, in which term of its office.
+    /// Returns the server that serves a connection, and its term.
     pub(super) fn server_of(&self, link: u64) -> Option<(u64, u64)> {
         let it = self.links.get(&link)?;
         let member = it.to.unwrap_or(it.member);
@@ -200,7 +199,7 @@ impl World {
         Some((member, life.member.status().term))
     }
 
-    /// A machine's agent was taken in, or turned away with a reason.
+    /// Records that an agent was accepted, or rejected with a reason.
     pub(super) fn heard_verdict(&mut self, n: usize, link: u64, refused: Option<&str>) {
         let Some(by) = self.server_of(link) else { return };
         if let Some(it) = self.copied.as_mut().filter(|_| refused.is_some()) {
@@ -211,7 +210,7 @@ impl World {
         self.see(&Fact::Verdict { machine: n, by, link, next_link, at, refused });
     }
 
-    /// Whether a fault would touch what a copied directory must show.
+    /// Returns whether the node's data directory currently has a copy.
     pub(super) fn spares_copied(&self, node: usize) -> bool {
         self.copied.is_some_and(|it| it.original == node)
     }

@@ -1,4 +1,4 @@
-//! A job that it is time for every ten seconds, in a cluster whose leaders end all the time.
+//! Simulates a job that is scheduled every ten seconds while leaders keep crashing.
 
 use super::EPOCH;
 use super::faults::Options;
@@ -8,22 +8,21 @@ use cluster::{AppId, Command, Expect, Once, Order, Run, RunCause, RunOutcome, SC
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// From one time of the schedule to the next.
+/// The schedule's interval.
 pub const EVERY_MS: u64 = 10_000;
 
-/// What became of a job.
+/// The observed runs of the job.
 #[derive(Clone, Debug, Default)]
 pub struct Runs {
-    /// So many leaders were ended.
+    /// The number of leaders killed.
     pub leaders_killed: u32,
-    /// By the time for which they were, milliseconds since the start of the world: how runs ended, each as often as it was seen
-    /// under another number.
+    /// Run outcomes, by scheduled time in milliseconds since the start and then by run number.
     pub times: BTreeMap<u64, BTreeMap<u64, RunOutcome>>,
     /// Containers started.
     pub starts: u64,
 }
 
-/// Has a job run for so long, and ends so many leaders meanwhile.
+/// Runs the job until `leaders` leaders have been killed.
 pub fn play(seed: u64, leaders: u32) -> Runs {
     let mut rng = Rng::new(seed);
     let calm = Options {
@@ -53,7 +52,7 @@ pub fn play(seed: u64, leaders: u32) -> Runs {
         ..Options::draw(&mut rng)
     };
     let mut world = World::new(rng, calm, false);
-    // Nobody else asks for anything.
+    // Disable the random workload.
     world.clients[0].open = Some((String::new(), u64::MAX));
     for (member, at) in [(1, 20_000), (2, 25_000), (3, 30_000)] {
         let command = Box::new(Command::Deploy { order: Box::new(order()) });
@@ -62,7 +61,7 @@ pub fn play(seed: u64, leaders: u32) -> Runs {
     let mut runs = Runs::default();
     let (mut next_look, mut next_kill) = (0, 60_000);
     while runs.leaders_killed < leaders || world.now < next_kill {
-        assert!(world.step(), "nothing comes next");
+        assert!(world.step(), "the event queue is empty");
         if world.now >= next_look {
             next_look = world.now + 1_000;
             runs.look(&world);
@@ -96,7 +95,7 @@ fn order() -> Order {
 }
 
 impl Runs {
-    /// Takes note of what the newest of the members knows: some keep the last thirty only.
+    /// Records the runs in the most recent state. The state may keep only the last thirty, so call this regularly.
     fn look(&mut self, world: &World) {
         let states = world.seats.values().filter_map(|it| it.state());
         let newest = states.max_by_key(|it| it.index()).and_then(|it| it.app(&job()));

@@ -1,42 +1,42 @@
-//! How time passes in a world. In most everything happens at once. In some, which live for hours, users work for a while
-//! and rest for long, and faults are minutes apart: there shows what only time brings.
+//! The time scale of a run. Most runs are short and dense. Long runs simulate hours, with users who work in bursts and
+//! faults that are minutes apart, to expose bugs that only appear over time.
 
 use super::faults::Options;
 use super::rng::Rng;
 use cluster::apply::DEADLINE_LABEL;
 use cluster::{AppSpec, Command, LockTerms, Unreachable};
 
-/// Seeds from here on make worlds that live for hours.
+/// Seeds from this value up produce long runs.
 pub const LONG_LIVED: u64 = 1_000_000;
 
-/// The pace of a world, in milliseconds where nothing else is said.
+/// The time scale of a run. Durations are in milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Life {
-    /// What lasts seconds in other worlds lasts so many times as long.
+    /// The factor by which durations are stretched.
     pub slower: u64,
-    /// Users work for so long …
+    /// The length of a burst of user activity.
     pub work_ms: u64,
-    /// … and then rest for so long; 0: they never do.
+    /// The idle time between bursts, or 0 for none.
     pub rest_ms: u64,
-    /// From one look of an agent at its clock to the next.
+    /// The interval between agent ticks.
     pub wake_ms: u64,
-    /// In the end all must be as wanted, and the log as long as it is, for so long.
+    /// How long the cluster must stay converged at the end, without new log entries.
     pub quiet_ms: u64,
-    /// From one look at that to the next.
+    /// The interval between convergence checks.
     pub look_ms: u64,
 }
 
 impl Life {
-    /// That of a world in which everything happens at once.
+    /// The time scale of a short run.
     pub const SHORT: Self = Self { slower: 1, work_ms: 0, rest_ms: 0, wake_ms: 100, quiet_ms: 8_000, look_ms: 2_000 };
 
-    /// When a user acts who wants to at `at`: then, or when all go on with their work.
+    /// Returns `at` if it falls in a burst of activity, or else a time in the next burst.
     pub const fn at_work(&self, at: u64) -> u64 {
         let day = self.work_ms + self.rest_ms;
         if self.rest_ms == 0 || at % day < self.work_ms { at } else { (at / day + 1) * day + at % self.work_ms }
     }
 
-    /// Gives what a user asks for the time that this world has.
+    /// Stretches the durations in a command to this time scale.
     pub fn slow_down(&self, command: &mut Command) {
         match command {
             Command::PutApps { apps, .. } => apps.iter_mut().for_each(|it| self.slow_down_app(&mut it.0)),
@@ -54,7 +54,7 @@ impl Life {
     fn slow_down_app(&self, app: &mut AppSpec) {
         let policy = &mut app.policy;
         if policy.backoff_max_ms != 5_000 {
-            // It was slowed down when it was put first.
+            // Already stretched when it was first submitted.
             return;
         }
         policy.backoff_max_ms *= self.slower;
@@ -75,7 +75,7 @@ impl Life {
 }
 
 impl Options {
-    /// Makes a world of it that lives for hours.
+    /// Turns these options into a long run.
     pub(super) fn live_long(&mut self, rng: &mut Rng) {
         let slower = *rng.pick(&[20, 60, 60, 120]);
         self.life = Life {

@@ -1,4 +1,4 @@
-//! The cluster as a replicated machine, with every applied entry told to the checkers.
+//! The replicated state machine, wrapped so that the checkers see every applied entry.
 
 use crate::mutants::{self, Mutant};
 use cluster::{Applied, Command, Entry, Moment, Principal, Rejected, State};
@@ -7,16 +7,16 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The state of one member.
+/// The state of one server.
 #[derive(Clone, Debug)]
 pub struct Replica(pub State);
 
-/// One entry as one member applied it.
+/// An entry as one server applied it.
 #[derive(Clone, Debug)]
 pub struct Taken {
-    /// What was in the log.
+    /// The log entry.
     pub entry: Entry,
-    /// What came of it.
+    /// The result of applying it.
     pub result: Result<Applied, Rejected>,
     /// The state before it.
     pub before: State,
@@ -24,15 +24,15 @@ pub struct Taken {
     pub after: State,
 }
 
-/// A command in the scheduler's form, that may be proposed under any leader: what a user's command is, and what those of
-/// agents and leaders must not be.
+/// Encodes a command that may be proposed in any term. That is correct for user commands, but not for those of agents
+/// and leaders.
 pub fn for_any_term(principal: &Principal, command: &Command) -> Payload {
     let written = Written { principal: principal.clone(), command: command.clone() };
     let payload = Payload::new(|bytes| rmp_serde::encode::write_named(bytes, &written));
     payload.expect("a command can be encoded")
 }
 
-/// A command as the scheduler writes it.
+/// The log encoding of a command.
 #[derive(Deserialize, Serialize)]
 struct Written {
     principal: Principal,
@@ -53,7 +53,7 @@ impl Machine for Replica {
         let result = if mutants::is_any_planted() {
             mutants::apply(&mut self.0, entry.clone())
         } else {
-            // The real machine, whole.
+            // Use the unmodified state machine.
             let Outcome { reply, event } = <State as Machine>::apply(&mut self.0, index, stamp, command)?;
             let events = event.map_or_else(Vec::new, |it| it.events.clone());
             reply.map(|it| Applied { events, ..it })

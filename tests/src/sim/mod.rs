@@ -1,17 +1,17 @@
-//! A world of members, agents, engines and users, in which one seed decides everything.
+//! A deterministic simulation of servers, agents, Docker daemons and users, driven by one seed.
 //!
-//! | read | to learn |
+//! | Module | Contents |
 //! |---|---|
-//! | [`world`] | the clock, the queue of what comes next, the end |
-//! | [`faults`] | what can go wrong, and how often |
-//! | [`life`] | how time passes: in most worlds fast, in some for hours |
-//! | [`network`], [`disk`], [`docker`] | what lies below: simulated |
-//! | `seats`, `office`, `sessions`, `nodes`, `errands`, `users`, `ways` | the shells: the real cores, and what they want done |
-//! | `identity` | who nodes and containers are |
-//! | [`client`] | what users ask for |
-//! | [`jobs`] | a world of its own, for what is to happen once each time |
+//! | [`world`] | the clock, the event queue and the convergence check |
+//! | [`faults`] | fault kinds and rates |
+//! | [`life`] | the time scale of short and long runs |
+//! | [`network`], [`disk`], [`docker`] | the simulated environment |
+//! | `servers`, `leader`, `sessions`, `nodes`, `agent_io`, `users`, `reachability` | drivers that run the real state machines and perform their I/O |
+//! | `identity` | faults of node and container identity |
+//! | [`client`] | the default user workload |
+//! | [`jobs`] | a separate scenario for exactly-once scheduled jobs |
 //! | [`stack`] | the workload with release commands, jobs and previews |
-//! | [`trace`] | the story, and its hash |
+//! | [`trace`] | the trace and its hash |
 
 pub mod client;
 pub mod disk;
@@ -37,5 +37,5 @@ mod sessions;
 mod users;
 mod ways;
 
-/// Where the wall clocks start: far from zero, as they are.
+/// The initial wall-clock time, realistically far from zero.
 pub const EPOCH: u64 = 1_700_000_000_000;

@@ -1,13 +1,13 @@
-//! What lies between the parts: delay, loss, doubles, disorder, partitions.
+//! A simulated network with delay, loss, duplication, reordering and partitions.
 
 use super::faults::Options;
 use super::rng::Rng;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A place that messages go to.
+/// A network endpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Place {
-    /// A member of the control plane.
+    /// A server.
     Member(u64),
     /// A node.
     Node(usize),
@@ -15,22 +15,22 @@ pub enum Place {
     Client(usize),
 }
 
-/// The network of one world.
+/// The network of one run.
 #[derive(Clone, Debug, Default)]
 pub struct Network {
-    /// From where nothing arrives where.
+    /// The source and destination pairs that are cut.
     cut: BTreeSet<(Place, Place)>,
-    /// When the last message on a connection arrives: the next one is not earlier.
+    /// The arrival time of each connection's last message, to keep messages in order.
     last: BTreeMap<(Place, Place), u64>,
 }
 
 impl Network {
-    /// Whether messages from one place to another do not arrive.
+    /// Returns whether messages from `from` to `to` are dropped.
     pub fn is_cut(&self, from: Place, to: Place) -> bool {
         self.cut.contains(&(from, to))
     }
 
-    /// Whether every place reaches every other one.
+    /// Returns whether there is no partition.
     pub fn is_whole(&self) -> bool {
         self.cut.is_empty()
     }
@@ -40,12 +40,12 @@ impl Network {
         self.cut.insert((from, to));
     }
 
-    /// Ends all partitions.
+    /// Heals all partitions.
     pub fn heal(&mut self) {
         self.cut.clear();
     }
 
-    /// When the copies of a message between members arrive; none: it is lost.
+    /// Returns the arrival time of each copy of a message between servers. The list is empty if it is lost.
     pub fn arrivals(&mut self, from: Place, to: Place, now: u64, options: &Options, rng: &mut Rng) -> Vec<u64> {
         if self.is_cut(from, to) || rng.chance(options.loss) {
             return Vec::new();
@@ -54,7 +54,7 @@ impl Network {
         (0..copies).map(|_| self.arrival(from, to, now, options, rng)).collect()
     }
 
-    /// When a message that is not lost arrives, in the order of its connection.
+    /// Returns the arrival time of a delivered message, in connection order unless reordering is on.
     pub fn arrival(&mut self, from: Place, to: Place, now: u64, options: &Options, rng: &mut Rng) -> u64 {
         let (low, high) = options.delay_ms;
         let at = now + rng.range(low, high);
