@@ -1,15 +1,15 @@
-//! The operators' verbs: what people and CI jobs do to a cluster, by its HTTP API alone.
+//! The CLI's client commands, which use only the cluster's HTTP API.
 //!
-//! | read | to learn |
+//! | Item | Purpose |
 //! |---|---|
-//! | [`Verb`] | everything there is to do |
-//! | `verbs/*` | how each is done: one verb, one file |
-//! | `session` | what all verbs share: the cluster, the streams, how to print |
-//! | `follow`, `progress` | how a deployment is watched until its end |
-//! | [`error`] | which exit code means what |
+//! | [`Verb`] | the list of commands |
+//! | `commands/*` | one file per command |
+//! | `session` | shared state: the API client, the streams and the output format |
+//! | `follow`, `progress` | watching a deployment until it finishes |
+//! | [`error`] | errors and exit codes |
 //!
-//! Data goes to stdout, progress and hints to stderr. What a verb needs of the process (streams, terminal, clock,
-//! interruption) comes in by [`Io`], so that tests see exactly what a user sees.
+//! Data goes to stdout, and progress and hints go to stderr. Commands access the streams, terminal, clock and signals
+//! through [`Io`], so that tests see exactly what a user sees.
 
 mod changes;
 mod client;
@@ -39,60 +39,59 @@ pub use wire::time::parse_duration;
 use client::session::Session;
 use error::Kind;
 
-/// Options of every verb, as typed.
+/// Options that all commands accept.
 #[derive(Clone, Debug, clap::Args)]
-#[command(next_help_heading = "Options of every verb")]
+#[command(next_help_heading = "Global options")]
 pub struct Global {
-    /// The cluster's servers, separated by commas; the first that answers is used [env: EKIDEN_URL]
+    /// Server URLs, comma-separated; the first that responds is used [env: EKIDEN_URL]
     #[arg(long, global = true, value_name = "URL,…")]
     pub url: Option<String>,
-    /// The cluster of this name, as `ekiden context` knows it [env: EKIDEN_CONTEXT]
+    /// The context to use; see `ekiden context` [env: EKIDEN_CONTEXT]
     #[arg(long, global = true, value_name = "NAME")]
     pub context: Option<String>,
-    /// The CA that https:// servers are known by, in PEM; otherwise those that the system trusts [env: EKIDEN_CA_FILE]
+    /// Verify https:// servers with this PEM CA certificate instead of the system's [env: EKIDEN_CA_FILE]
     #[arg(long, global = true, value_name = "FILE", conflicts_with = "ca_fingerprint")]
     pub ca_file: Option<PathBuf>,
-    /// The same by its SHA-256; that of a cluster's own is told by `ekiden server ca` [env: EKIDEN_CA_FINGERPRINT]
+    /// Verify servers by their CA's SHA-256 fingerprint, as printed by `ekiden server ca` [env: EKIDEN_CA_FINGERPRINT]
     #[arg(long, global = true, value_name = "HEX")]
     pub ca_fingerprint: Option<Fingerprint>,
-    /// A file with your token; a token itself is taken from EKIDEN_TOKEN [env: EKIDEN_TOKEN_FILE]
+    /// Read the token from this file; to pass it directly, set EKIDEN_TOKEN [env: EKIDEN_TOKEN_FILE]
     #[arg(long, global = true, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
-    /// How data is printed on stdout
+    /// The output format
     #[arg(short, long, global = true, value_parser = output::Forms, default_value = "table", value_name = "FORM")]
     pub output: Output,
-    /// As in the DC/OS CLI: the same as `-o json`
+    /// Same as `-o json`, as in the DC/OS CLI
     #[arg(long, global = true, hide = true)]
     pub json: bool,
-    /// Tables without their heading
+    /// Omit table headers
     #[arg(long, global = true)]
     pub no_headers: bool,
-    /// Neither progress nor hints; errors only
+    /// Suppress progress and hints
     #[arg(short, long, global = true)]
     pub quiet: bool,
-    /// Colour on terminals (auto); NO_COLOR turns it off too
+    /// When to use color; NO_COLOR also disables it
     #[arg(long, global = true, value_enum, default_value_t, value_name = "WHEN")]
     pub color: Color,
-    /// Ask no questions
+    /// Skip confirmation prompts
     #[arg(short, long, global = true)]
     pub yes: bool,
-    /// Where others hold what is to be changed by a deployment: wait so long for them, in the order of asking, instead of
-    /// ending with 6
+    /// If another deployment holds a lock, queue for up to this long instead of exiting with code 6
     #[arg(long, global = true, env = "EKIDEN_WAIT_FOR_LOCK", value_name = "TIME", value_parser = wire::time::parse_duration)]
     pub wait_for_lock: Option<Duration>,
-    /// With --wait-for-lock: wait also for somebody's lock
+    /// With --wait-for-lock, also wait for locks set by users
     #[arg(long, global = true)]
     pub wait_for_manual: bool,
-    /// Who you are to others: changes and locks have your name. In CI whoever set the job off, else who is logged in. With
-    /// a token you are who it is for, whatever is said here [env: EKIDEN_USER]
+    /// The user name to record on changes and locks; ignored if you use a token. Defaults to the CI job's user or the
+    /// logged-in user [env: EKIDEN_USER]
     #[arg(long = "as", global = true, value_name = "NAME", value_parser = text::user)]
     pub user: Option<String>,
 }
 
-/// When output is coloured.
+/// When to color the output.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Color {
-    /// On terminals
+    /// Only on terminals
     #[default]
     Auto,
     /// Always
@@ -101,18 +100,18 @@ pub enum Color {
     Never,
 }
 
-/// A command line, as typed.
+/// A parsed command line.
 #[derive(Clone, Debug)]
 pub struct Args {
-    /// Options of every verb.
+    /// The global options.
     pub global: Global,
-    /// What to do.
+    /// The command to run.
     pub verb: Verb,
 }
 
-/// Does what was typed and returns the process's exit code.
+/// Runs a command and returns the process exit code.
 ///
-/// `program` is the whole command line's grammar, of which the verbs are a part: completions are made of it.
+/// `program` is the definition of the whole command line, which is used to generate completions.
 pub async fn run(args: Args, program: &clap::Command, io: &mut Io) -> u8 {
     let mut session = Session::new(&args.global, io);
     let mut interrupted: Pin<Box<dyn Future<Output = ()>>> =
@@ -129,14 +128,14 @@ pub async fn run(args: Args, program: &clap::Command, io: &mut Io) -> u8 {
 
 fn report(err: &error::Error, io: &mut Io) -> u8 {
     if !matches!(err.kind, Kind::ClosedPipe | Kind::Differs) && !err.what.is_empty() {
-        // Where not even stderr is left, the exit code says it.
+        // If stderr is closed too, the exit code still reports the error.
         let _ = write!(io.stderr, "{err}");
         let _ = io.stderr.flush();
     }
     err.kind.code()
 }
 
-/// The grammar of the verbs alone, for programs that have nothing else, and for tests.
+/// Returns a command line with only the client commands, for standalone clients and tests.
 pub fn grammar(name: &'static str) -> clap::Command {
     let command = clap::Command::new(name).subcommand_required(true).arg_required_else_help(true);
     <Verb as clap::Subcommand>::augment_subcommands(Global::augment_args(command))

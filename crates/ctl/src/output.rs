@@ -1,4 +1,4 @@
-//! The forms in which data is printed: one place decides for all verbs.
+//! The output formats that all commands share.
 
 pub(crate) mod io;
 pub(crate) mod table;
@@ -10,41 +10,41 @@ use perf::report::Form;
 use serde_json::Value;
 use serde_json_path::JsonPath;
 
-/// How data is printed.
+/// An output format.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub enum Output {
-    /// Columns for people.
+    /// A human-readable table.
     #[default]
     Table,
-    /// The same with full ids and more columns.
+    /// A table with full IDs and extra columns.
     Wide,
-    /// JSON, as the server says it.
+    /// The server's response as JSON.
     Json,
-    /// The same as YAML.
+    /// The server's response as YAML.
     Yaml,
-    /// Ids alone, one a line.
+    /// One ID per line.
     Name,
-    /// The table with its values separated by commas, in full.
+    /// The full table as CSV.
     Csv,
-    /// What a path leads to in the JSON, one a line.
+    /// The matches of a path in the JSON, one per line.
     Path(JsonPath),
-    /// A report about performance, of the verb that makes them.
+    /// A report format of `ekiden perf`.
     Report(Form),
 }
 
-/// The words on the command line, and what each is for.
+/// The values of `--output`, with their help text.
 const WORDS: [(&str, &str); 7] = [
-    ("table", "Columns for people"),
-    ("wide", "The same with full ids and more columns"),
-    ("json", "JSON, as the server says it"),
-    ("yaml", "The same as YAML"),
-    ("name", "Ids alone, one a line"),
-    ("csv", "The table with its values separated by commas"),
-    ("jsonpath=", "What a path such as `$[*].id` leads to in the JSON, one a line"),
+    ("table", "A human-readable table"),
+    ("wide", "A table with full IDs and extra columns"),
+    ("json", "The server's response as JSON"),
+    ("yaml", "The server's response as YAML"),
+    ("name", "One ID per line"),
+    ("csv", "The table as comma-separated values"),
+    ("jsonpath=", "The matches of a JSONPath such as `$[*].id`, one per line"),
 ];
 
 impl Output {
-    /// Reads a form as typed.
+    /// Parses a value of `--output`.
     pub(crate) fn parse(typed: &str) -> Result<Self, String> {
         Ok(match typed {
             "table" => Self::Table,
@@ -56,27 +56,27 @@ impl Output {
             _ => {
                 let words: Vec<&str> = WORDS.iter().map(|it| it.0).collect();
                 let path = typed.strip_prefix("jsonpath=");
-                Self::Path(path_of(path.ok_or_else(|| format!("`{typed}` is none of {}…", words.join(", ")))?)?)
+                Self::Path(path_of(path.ok_or_else(|| format!("`{typed}` is not one of {}…", words.join(", ")))?)?)
             }
         })
     }
 
-    /// Whether people read it: then what stands beside a table is printed as well.
+    /// Returns whether the format is for humans, which also prints the text around a table.
     pub(crate) const fn is_for_people(&self) -> bool {
         matches!(self, Self::Table | Self::Wide)
     }
 
-    /// Whether it is made of what the server says, and not of a table.
+    /// Returns whether the format prints the server's response instead of a table.
     pub(crate) const fn is_value(&self) -> bool {
         matches!(self, Self::Json | Self::Yaml | Self::Path(_))
     }
 
-    /// Whether ids and times are in full.
+    /// Returns whether IDs and times are printed in full.
     pub(crate) const fn is_full(&self) -> bool {
         matches!(self, Self::Wide | Self::Name | Self::Csv)
     }
 
-    /// A whole answer.
+    /// Formats a complete response.
     pub(crate) fn whole(&self, value: &Value) -> Result<String> {
         Ok(match self {
             Self::Yaml => yaml(value)?,
@@ -85,7 +85,7 @@ impl Output {
         })
     }
 
-    /// One of many that come one after another.
+    /// Formats one item of a stream.
     pub(crate) fn one(&self, value: &Value) -> Result<String> {
         Ok(match self {
             Self::Yaml => format!("---\n{}", yaml(value)?),
@@ -95,7 +95,7 @@ impl Output {
     }
 }
 
-/// A path as users write it: `$[*].id`, or as `kubectl` has it, `{[*].id}` and `{.id}`.
+/// Parses `$[*].id`, or the `kubectl` forms `{[*].id}` and `{.id}`.
 fn path_of(typed: &str) -> Result<JsonPath, String> {
     let inner = typed.strip_prefix('{').and_then(|it| it.strip_suffix('}')).unwrap_or(typed);
     let whole = match inner.chars().next() {
@@ -103,10 +103,10 @@ fn path_of(typed: &str) -> Result<JsonPath, String> {
         Some('.' | '[') => format!("${inner}"),
         _ => format!("$.{inner}"),
     };
-    JsonPath::parse(&whole).map_err(|err| format!("`{typed}` is no path: {err}; write `$[*].id`"))
+    JsonPath::parse(&whole).map_err(|err| format!("`{typed}` is not a valid JSONPath: {err}; expected one such as `$[*].id`"))
 }
 
-/// What a path leads to: texts as they are, everything else as JSON.
+/// Formats the matches of a path: strings unquoted, and other values as JSON.
 fn found(path: &JsonPath, value: &Value) -> String {
     let line = |it: &Value| it.as_str().map_or_else(|| it.to_string(), |it| crate::text::line(it).into_owned()) + "\n";
     path.query(value).all().into_iter().map(line).collect()
@@ -117,7 +117,7 @@ fn yaml(value: &Value) -> Result<String> {
     text.map_err(|err| Error::new(Kind::Unexpected, format!("cannot print the result as YAML: {err}")))
 }
 
-/// Values as a line of CSV (RFC 4180). A value that a spreadsheet would run as a formula gets a leading apostrophe.
+/// Formats a line of CSV (RFC 4180). A value that a spreadsheet would run as a formula gets a leading apostrophe.
 pub(crate) fn csv<'a>(values: impl Iterator<Item = &'a str>) -> String {
     let cell = |value: &str| {
         let text = if is_formula(value) { format!("'{value}") } else { value.to_owned() };
@@ -132,7 +132,7 @@ fn is_formula(value: &str) -> bool {
     value.trim_start().starts_with(['=', '+', '-', '@']) && value != "-" && !is_number
 }
 
-/// Reads a form, and tells shells which there are.
+/// Parses `--output` and lists its values for completion.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Forms;
 
@@ -159,7 +159,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn paths_are_read_as_people_write_them() {
+    fn parses_jsonpath_forms() {
         let value = json!([{ "id": "/a", "n": 1 }, { "id": "/b\u{1b}", "n": 2 }]);
         for (typed, expect) in [
             ("jsonpath=$[*].id", "/a\n/b\\u{1b}\n"),
@@ -170,8 +170,8 @@ mod tests {
         ] {
             assert_eq!(Output::parse(typed).unwrap().whole(&value).unwrap(), expect, "{typed}");
         }
-        assert!(Output::parse("jsonpath=$[").unwrap_err().contains("is no path"));
-        assert!(Output::parse("xml").unwrap_err().contains("is none of table, wide"));
+        assert!(Output::parse("jsonpath=$[").unwrap_err().contains("is not a valid JSONPath"));
+        assert!(Output::parse("xml").unwrap_err().contains("is not one of table, wide"));
     }
 
     #[test]
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn values_with_commas_and_quotes_stay_one_value() {
+    fn csv_quotes_commas_and_quotes() {
         assert_eq!(csv(["a", "b,c", "say \"no\"", "1\n2"].into_iter()), "a,\"b,c\",\"say \"\"no\"\"\",\"1\n2\"\n");
     }
 }

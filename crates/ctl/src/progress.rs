@@ -1,5 +1,5 @@
-//! How far something is, on stderr: drawn over itself on a terminal, otherwise one line per change and, when nothing
-//! changes, a heartbeat.
+//! Progress output on stderr. On a terminal it is redrawn in place. Otherwise it prints one line per change, and a
+//! heartbeat when nothing changes.
 
 use crate::client::session::Session;
 use crate::text;
@@ -7,17 +7,18 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Longer lines would wrap, and what wraps cannot be drawn over.
+/// Longer lines would wrap, which breaks redrawing.
 const WIDTH: usize = 79;
 
-/// Reasons are told by lines only when nothing has changed for so many of the first looks: most waits are over by then.
+/// In line mode, reasons are printed only after this many initial poll intervals without a change. Most waits end
+/// sooner.
 const PATIENCE_LOOKS: u32 = 30;
 
-/// What was shown last.
+/// The state of the progress display.
 #[derive(Debug)]
 pub(crate) struct Progress {
     in_place: bool,
-    /// Lines that are kept tell of no changes.
+    /// In line mode, suppresses the lines for changes.
     is_terse: bool,
     drawn: usize,
     /// The lines that have been printed.
@@ -29,7 +30,6 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    /// Nothing shown yet.
     pub(crate) fn new(session: &Session<'_>, is_terse: bool) -> Self {
         let now = Instant::now();
         Self {
@@ -44,7 +44,7 @@ impl Progress {
         }
     }
 
-    /// Shows how far it is, and why it is no farther.
+    /// Shows the progress and the reasons for waiting.
     pub(crate) fn show(&mut self, session: &mut Session<'_>, lines: &[String], reasons: &[String]) {
         if session.is_quiet() {
             return;
@@ -56,7 +56,7 @@ impl Progress {
         }
     }
 
-    /// Takes away what was drawn: a result follows.
+    /// Erases the progress display.
     pub(crate) fn clear(&mut self, session: &mut Session<'_>) {
         if self.drawn > 0 {
             session.draw(&format!("\x1b[{}A\r\x1b[J", self.drawn));
@@ -93,7 +93,7 @@ impl Progress {
         }
         if self.changed_at.elapsed() >= session.pace().look * PATIENCE_LOOKS {
             for it in self.reasons.new_among(reasons) {
-                session.note(&format!("{clock}  waits: {it}"));
+                session.note(&format!("{clock}  waiting: {it}"));
                 self.said_at = Instant::now();
             }
         }
@@ -116,8 +116,8 @@ impl Reasons {
     }
 }
 
-/// A reason without the parts that change over time: counts, seconds, addresses, ids, and the health check that happened
-/// to precede a crash. App ids are kept.
+/// Strips the parts of a reason that change over time: counts, seconds, addresses, IDs, and the health check that
+/// happened to precede a crash. App IDs are kept.
 fn pattern(reason: &str) -> String {
     let reason = reason.split_once("; its last health check").map_or(reason, |it| it.0);
     let is_stable = |word: &&str| word.starts_with('/') || !word.contains(|it: char| it.is_ascii_digit());

@@ -1,4 +1,4 @@
-//! Texts for people: server data made harmless, durations, ages and amounts.
+//! Text helpers: sanitizes server data and formats durations, ages and sizes.
 
 pub(crate) mod input;
 
@@ -6,13 +6,13 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use std::borrow::Cow;
 use std::time::Duration;
 
-/// A text on one line in which nothing can steer a terminal: control characters (C0, C1, escape sequences, line
-/// ends) and marks of writing direction are shown as `\u{1b}`.
+/// Sanitizes text for one terminal line. Control characters (C0, C1, escapes, line breaks) and bidirectional marks are
+/// escaped, as in `\u{1b}`.
 pub(crate) fn line(text: &str) -> Cow<'_, str> {
     harmless(text, steers)
 }
 
-/// The same, but line ends stay.
+/// Like `line`, but keeps line breaks.
 pub(crate) fn block(text: &str) -> Cow<'_, str> {
     harmless(text, |it| it != '\n' && steers(it))
 }
@@ -54,7 +54,7 @@ pub(crate) fn shell_path(path: &str) -> String {
     format!("{prefix}{}", shell_word(path))
 }
 
-/// A line of so many characters at most; where more were, it says so.
+/// Truncates a line to `width` characters, ending with an ellipsis.
 pub(crate) fn cut(line: &str, width: usize) -> String {
     match line.char_indices().nth(width) {
         None => line.to_owned(),
@@ -62,7 +62,7 @@ pub(crate) fn cut(line: &str, width: usize) -> String {
     }
 }
 
-/// `4.2 s`, `1 m 10 s`, `2 h 5 m`.
+/// Formats a duration: `4.2 s`, `1 m 10 s`, `2 h 5 m`.
 pub(crate) fn duration(it: Duration) -> String {
     let seconds = it.as_secs();
     match seconds {
@@ -72,8 +72,8 @@ pub(crate) fn duration(it: Duration) -> String {
     }
 }
 
-/// How long ago something was, in one unit: `12s`, `5m`, `3h`, `41d`; `-` where it never was, as the version of the root
-/// of a new cluster.
+/// Formats an age in one unit: `12s`, `5m`, `3h`, `41d`. Returns `-` for an unset time, such as the root group's
+/// version in a new cluster.
 pub(crate) fn age(now_ms: u64, then: &str) -> String {
     let Some(then) = wire::time::parse(then).filter(|it| it.0 > 0) else { return "-".to_owned() };
     let seconds = now_ms.saturating_sub(then.0) / 1000;
@@ -85,42 +85,42 @@ pub(crate) fn age(now_ms: u64, then: &str) -> String {
     }
 }
 
-/// The time of day in UTC: `12:04:52Z`.
+/// Formats the time of day in UTC: `12:04:52Z`.
 pub(crate) fn clock(now_ms: u64) -> String {
     let second = now_ms / 1000 % 86_400;
     format!("{:02}:{:02}:{:02}Z", second / 3600, second / 60 % 60, second % 60)
 }
 
-/// A number with at most three decimals, and no more than it needs: `0.5`, `3`.
+/// Formats a number with up to three decimals: `0.5`, `3`.
 pub(crate) fn number(it: f64) -> String {
     let text = format!("{it:.3}");
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
-/// MiB as the shortest exact unit: `512M`, `1.5G`.
+/// Formats MiB as `512M` or `1.5G`.
 pub(crate) fn mebibytes(it: f64) -> String {
     if it >= 1024.0 { format!("{}G", number((it / 1024.0 * 10.0).round() / 10.0)) } else { format!("{}M", number(it)) }
 }
 
-/// An id as typed. An empty one, as of a variable that a script forgot to set, is none: it would name the root, or all.
+/// Parses an ID. Rejects an empty one, such as an unset variable in a script, because it would select the root group.
 pub(crate) fn id(typed: &str) -> Result<String, String> {
-    if typed.is_empty() { Err("an id is expected, such as /demo/web".to_owned()) } else { Ok(typed.to_owned()) }
+    if typed.is_empty() { Err("expected an ID such as /demo/web".to_owned()) } else { Ok(typed.to_owned()) }
 }
 
-/// A user's name as typed.
+/// Parses a user name.
 pub(crate) fn user(typed: &str) -> Result<String, String> {
-    let wrong = || format!("a name has at most {} characters, all of which can be seen", wire::user::CHARS_MAX);
+    let wrong = || format!("a user name must have at most {} characters, all printable", wire::user::CHARS_MAX);
     if wire::user::is_name(typed) { Ok(typed.to_owned()) } else { Err(wrong()) }
 }
 
-/// A reason as typed; a script's empty variable is none.
+/// Parses a reason. Rejects a blank one, such as an unset variable in a script.
 pub(crate) fn reason(typed: &str) -> Result<String, String> {
-    if typed.trim().is_empty() { Err("a reason is expected".to_owned()) } else { Ok(typed.to_owned()) }
+    if typed.trim().is_empty() { Err("the reason must not be empty".to_owned()) } else { Ok(typed.to_owned()) }
 }
 
-/// A number of instances as typed.
+/// Parses an instance count.
 pub(crate) fn instances(typed: &str) -> Result<u32, String> {
-    typed.parse().map_err(|_| format!("`{typed}` is no number of instances: write 3"))
+    typed.parse().map_err(|_| format!("`{typed}` is not a valid instance count; expected a number such as 3"))
 }
 
 /// `1 instance`, `3 instances`.
@@ -129,27 +129,27 @@ pub(crate) fn count(n: usize, noun: &str) -> String {
     format!("{n} {noun}{ending}")
 }
 
-/// Names in one cell of a table; `-` where there are none.
+/// Joins names for a table cell, or returns `-` if there are none.
 pub(crate) fn list(names: impl IntoIterator<Item = String>) -> String {
     let names: Vec<_> = names.into_iter().collect();
     if names.is_empty() { "-".to_owned() } else { names.join(",") }
 }
 
-/// The end of a task's id, which is enough to tell it from others, and which `task kill` accepts.
+/// Returns the short form of a task ID, which `task kill` accepts.
 pub(crate) fn short_id(id: &str) -> &str {
     id.rsplit_once('-').map_or(id, |(_, end)| end)
 }
 
-/// An app's id as users write it: with its leading slash.
+/// Normalizes an app ID to have a leading slash.
 pub(crate) fn app_id(typed: &str) -> String {
     format!("/{}", typed.trim_matches('/'))
 }
 
-/// What a part of a URL's path or query has as it is; slashes and colons, which ids have, are no harm there.
+/// The characters to percent-encode in a path or query. Slashes and colons, which IDs contain, are safe there.
 const PLAIN: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'/').remove(b':');
 
-/// A text as a part of a URL's path or query.
+/// Percent-encodes text for a URL path or query.
 pub(crate) fn percent(text: &str) -> String {
     utf8_percent_encode(text, PLAIN).to_string()
 }
@@ -159,7 +159,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_a_server_says_steers_the_terminal() {
+    fn escapes_terminal_control_characters() {
         assert_eq!(line("/demo/web"), "/demo/web");
         assert_eq!(line("a\x1b]0;x\x07b"), r"a\u{1b}]0;x\u{7}b");
         assert_eq!(line("a\r\n[ERROR] b"), r"a\u{d}\u{a}[ERROR] b");
@@ -182,14 +182,14 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_is_cut_says_so() {
+    fn truncates_with_ellipsis() {
         assert_eq!(cut("short", 79), "short");
         assert_eq!(cut(&"x".repeat(79), 79), "x".repeat(79));
         assert_eq!(cut(&"x".repeat(80), 79), "x".repeat(78) + "…");
     }
 
     #[test]
-    fn durations_ages_and_amounts_are_short() {
+    fn formats_durations_ages_and_sizes() {
         assert_eq!(duration(Duration::from_millis(4_260)), "4.2 s");
         assert_eq!(duration(Duration::from_secs(70)), "1 m 10 s");
         assert_eq!(duration(Duration::from_mins(125)), "2 h 5 m");

@@ -1,4 +1,4 @@
-//! Everything there is to do: one verb, one file.
+//! The client commands, one per file.
 
 pub(crate) mod admin;
 pub(crate) mod apps;
@@ -21,170 +21,170 @@ use deploying::{convert, deploy, deployment, init, lock, locks, pin, plan, rollb
 use inspect::{doctor, events, exec, explain, logs, open, runbook, status, top};
 use misc::{completions, debug, man, marathon, schema, topic, version};
 
-/// A verb and its arguments, as typed.
+/// A client command and its arguments.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum Verb {
-    /// How the cluster is at a glance, or one app
+    /// Show cluster or app status
     Status(status::Status),
-    /// Say what a deploy would do, and change nothing
+    /// Show what a deploy would change
     Plan(plan::Plan),
-    /// Make apps as their files say: create, update, or leave as they are
+    /// Create or update apps from app files
     Deploy(deploy::Deploy),
-    /// Go back to a version from before, and pin the app there
+    /// Roll an app back to an earlier version
     Rollback(rollback::Rollback),
-    /// Keep the definition of an app as it is, whoever deploys
+    /// Pin an app to its current definition
     Pin(pin::Pin),
-    /// Let the definition of an app change again
+    /// Allow changes to a pinned app again
     Unpin(unpin::Unpin),
-    /// Keep others from changing an app, a pod or a group
+    /// Lock an app, pod or group against changes by other users
     Lock(lock::Lock),
-    /// Let others change it again
+    /// Release a lock
     Unlock(unlock::Unlock),
-    /// What is locked or pinned, by whom, until when, and why
+    /// List locks and pins
     Locks(locks::Locks),
-    /// Write an app file to begin with, also of a compose file, or a whole folder
+    /// Create an app file or a project from a template
     Init(init::Init),
-    /// Check app files, without a cluster
+    /// Validate app files without a cluster
     Validate(validate::Validate),
-    /// Print apps in short forms, or as Marathon's definitions
+    /// Convert between app files and Marathon definitions
     Convert(convert::Convert),
-    /// Bring apps and pods over from Marathon
+    /// Migrate apps and pods from Marathon
     Migrate(migrate::Migrate),
-    /// Apps: list, show, change
+    /// List, scale, restart and remove apps
     #[command(subcommand)]
     App(app::App),
-    /// Groups: the folders of the tree of apps
+    /// Manage groups of apps
     #[command(subcommand)]
     Group(group::Group),
-    /// Pods: containers that live and die together
+    /// Manage pods, whose containers run together
     #[command(subcommand)]
     Pod(pod::Pod),
-    /// Deployments: list, watch, take back
+    /// Watch, pause and cancel deployments
     #[command(subcommand)]
     Deployment(deployment::Deployment),
-    /// Tasks, which are the instances of apps
+    /// List, inspect and kill tasks, the instances of apps
     #[command(subcommand)]
     Task(task::Task),
-    /// Nodes: the machines that run instances
+    /// List, cordon and drain nodes
     #[command(subcommand)]
     Node(node::Node),
-    /// Move instances to nodes that are better for them, such as an empty one
+    /// Move instances to better nodes, such as a newly added one
     Rebalance(rebalance::Rebalance),
-    /// Members: the processes of the control plane
+    /// List and remove control plane servers
     #[command(subcommand)]
     Member(member::Member),
-    /// Containers that nobody speaks of any more
+    /// Manage orphaned containers
     #[command(subcommand)]
     Orphan(orphan::Orphan),
-    /// Why something waits, failed or takes nothing new, and what to do
+    /// Explain why something is waiting or failing
     Explain(explain::Explain),
-    /// What waits, since when, and why
+    /// Show what is waiting to launch, and why
     #[command(visible_alias = "waiting")]
     Queue(queue::Queue),
-    /// The delay of launches after failures
+    /// Manage the launch backoff after failures
     #[command(subcommand)]
     Delay(delay::Delay),
-    /// Print what containers wrote, also those that are gone
+    /// Print container logs
     #[command(visible_alias = "log")]
     Logs(logs::Logs),
-    /// Run a command inside of a container, or a shell
+    /// Run a command in a container
     Exec(exec::Exec),
-    /// Run a job now, or a command with all that an app has
+    /// Run a job now, or a one-off command with an app's configuration
     Run(run::Run),
-    /// Jobs: apps that run to their ends, by a schedule or when deployed
+    /// List and inspect jobs
     #[command(subcommand)]
     Job(job::Job),
-    /// Show what uses most: apps, instances, nodes
+    /// Show resource usage by app, instance or node
     Top(top::Top),
-    /// Print what to do about an alert, also without a cluster
+    /// Print the runbook for an alert
     Runbook(runbook::Runbook),
     /// Open a page of the web UI
     Open(open::Open),
-    /// Print what happens, one event a line
+    /// Stream cluster events
     Events(events::Events),
-    /// Look at everything that can be wrong, and say what to do about it
+    /// Check cluster health and suggest fixes
     Doctor(doctor::Doctor),
-    /// The guard against giving up most nodes at once
+    /// Inspect or override the node-loss circuit breaker
     #[command(subcommand)]
     Breaker(breaker::Breaker),
-    /// The member that leads the cluster
+    /// Show or change the leader
     #[command(subcommand)]
     Leader(leader::Leader),
-    /// Why something waits, in the words of the DC/OS CLI
+    /// Show why launches are waiting, as in the DC/OS CLI
     #[command(subcommand, hide = true)]
     Debug(debug::Debug),
-    /// The same verbs, behind the word that the DC/OS CLI has before them
+    /// Run a command with the DC/OS CLI's `marathon` prefix
     #[command(subcommand, hide = true)]
     Marathon(marathon::Marathon),
-    /// Data of apps: taken, kept, and given to others
+    /// Create and import snapshots of app data
     #[command(subcommand)]
     Data(data::Data),
     /// List, restore and remove persistent volumes
     #[command(subcommand)]
     Volume(volume::Volume),
-    /// Releases: what builds have made, under names
+    /// Create and promote releases
     #[command(subcommand)]
     Release(release::Release),
-    /// Bring a release to an environment
+    /// Promote a release to an environment
     Promote(promote::Promote),
-    /// Say how long changes take until customers have them, and where that time goes
+    /// Show delivery metrics, such as the lead time of changes
     Flow(flow::Flow),
-    /// Previews: what a pull request changes, beside what it does not change
+    /// Manage preview environments
     #[command(subcommand)]
     Preview(preview::Preview),
-    /// Environments: groups that go as a whole
+    /// Manage environments: groups that are created and removed as a unit
     #[command(subcommand)]
     Env(env::Env),
-    /// Tokens, by which users are known: make, list, revoke
+    /// Create, list and revoke API tokens
     #[command(subcommand)]
     Token(token::Token),
-    /// Who changed something, or was not let
+    /// Show the audit log
     Audit(audit::Audit),
-    /// Secrets of apps: set, list, remove; nobody reads them back
+    /// Manage secrets
     #[command(subcommand)]
     Secret(secret::Secret),
-    /// Snapshots: all that the cluster knows, in a file to restore it from
+    /// Save and inspect snapshots of the cluster state
     #[command(subcommand)]
     Snapshot(snapshot::Snapshot),
-    /// What apps of a group may ask for, and how much they may take
+    /// Manage the permissions and quotas of groups
     #[command(subcommand)]
     Policy(policy::Policy),
-    /// Log in by your company's identity provider
+    /// Log in with OIDC single sign-on
     Login(login::Login),
-    /// End your login, here or everywhere
+    /// Log out of this session or all sessions
     Logout(logout::Logout),
-    /// Who you are to the cluster, and what you may do there
+    /// Show your identity and permissions
     Whoami(whoami::Whoami),
-    /// Clusters by name: add, choose, forget
+    /// Switch between clusters
     #[command(subcommand)]
     Context(context::Context),
-    /// Whether a build got slower than the one before, without a cluster
+    /// Detect performance regressions between builds
     #[command(subcommand)]
     Perf(perf::Perf),
     /// Print the JSON Schema of app files, for editors
     Schema(schema::Schema),
-    /// Print a script that completes verbs, options and names in a shell
+    /// Print a shell completion script
     Completions(completions::Completions),
-    /// Print the manual page of a verb
+    /// Print the man page of a command
     Man(man::Man),
-    /// Print the version of this program, and of the cluster if it answers
+    /// Print the client and server versions
     Version(version::Version),
-    /// What each exit code means
+    /// List the exit codes
     #[command(hide = true, about = topic::exit_codes(), long_about = None)]
     ExitCodes(topic::Topic),
-    /// What can stand in an app file
+    /// List the keys of an app file
     #[command(hide = true, about = topic::app_file(), long_about = None)]
     AppFile(topic::Topic),
 }
 
 impl Verb {
-    /// Whether it has something to say itself when the user interrupts it.
+    /// Returns whether the command handles interruption itself.
     pub(crate) const fn minds_interruption(&self) -> bool {
         matches!(self, Self::Perf(_))
     }
 }
 
-/// Does it.
+/// Runs a command.
 pub(crate) async fn run(verb: &Verb, program: &clap::Command, session: &mut Session<'_>) -> Result<()> {
     match &short_names::resolve(verb.clone(), session).await {
         Verb::Status(it) => it.run(session).await,

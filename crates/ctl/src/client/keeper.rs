@@ -1,4 +1,4 @@
-//! Where the token of who has logged in is kept: a file of his own beside the contexts, or the one that he names.
+//! Stores the login token, in a per-context file or in a file that the user names.
 
 use crate::client::contexts::Contexts;
 use crate::error::{Error, Kind, Result};
@@ -8,28 +8,28 @@ use std::io::{self, ErrorKind, Write as _};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-/// The folder beside the file of contexts.
+/// The directory of token files, next to the contexts file.
 const FOLDER: &str = "logins";
 
-/// What stands in the name of a file as it is.
+/// The characters to percent-encode in a file name.
 const PLAIN: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
 
-/// Keeps a token.
+/// Where a token is stored.
 #[derive(Clone, Debug)]
 pub(crate) enum Keeper {
-    /// In the file that the person names.
+    /// A file that the user named.
     File(PathBuf),
-    /// For a context, which names the file from then on.
+    /// A per-context file, which is then recorded in the context.
     Context {
-        /// Its name.
+        /// The context's name.
         name: String,
-        /// The file of contexts.
+        /// The path of the contexts file.
         contexts: PathBuf,
     },
 }
 
 impl Keeper {
-    /// The file that has the token.
+    /// Returns the path of the token file.
     pub(crate) fn file(&self) -> PathBuf {
         match self {
             Self::File(file) => file.clone(),
@@ -39,7 +39,7 @@ impl Keeper {
         }
     }
 
-    /// Keeps a token, which nobody else can read. Returns the file that the context named before, where it was another one.
+    /// Saves a token, readable only by the user. Returns the context's previous token file if it was a different one.
     pub(crate) fn keep(&self, token: &str) -> Result<Option<PathBuf>> {
         let file = self.file();
         write(&file, token).map_err(|err| failed("write", &file, &err))?;
@@ -51,7 +51,7 @@ impl Keeper {
         Ok(before.filter(|it| *it != file))
     }
 
-    /// Forgets the token. A file that the person has named stays: there is nothing in it that is good for something.
+    /// Deletes the stored token. A file that the user named is kept, because its token is no longer valid.
     pub(crate) fn forget(&self) -> Result<()> {
         let Self::Context { name, contexts } = self else { return Ok(()) };
         let file = self.file();
@@ -74,7 +74,7 @@ fn failed(what: &str, file: &Path, err: &io::Error) -> Error {
     Error::new(Kind::Unexpected, format!("cannot {what} {}: {err}", file.display()))
 }
 
-/// Writes the file whole, or leaves the old one; it has never been anybody else's to read.
+/// Replaces the file atomically. Other users can never read it.
 fn write(file: &Path, token: &str) -> io::Result<()> {
     let folder = file.parent().unwrap_or(file);
     DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
@@ -97,7 +97,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     #[test]
-    fn a_context_has_a_token_that_nobody_else_reads_until_its_owner_logs_out() {
+    fn context_token_is_private_and_removed_on_logout() {
         let dir = tempfile::tempdir().unwrap();
         let path = Contexts::path(dir.path());
         let own = PathBuf::from("/own-token");
@@ -112,7 +112,7 @@ mod tests {
         Contexts { current: None, contexts }.write(&path).unwrap();
         let keeper = Keeper::Context { name: name.to_owned(), contexts: path.clone() };
         let file = keeper.file();
-        assert_eq!(file.parent(), Some(&*path.with_file_name(FOLDER)), "whatever the context is called");
+        assert_eq!(file.parent(), Some(&*path.with_file_name(FOLDER)), "the context name cannot escape the directory");
 
         assert_eq!(keeper.keep("first").unwrap(), Some(own));
         assert_eq!(keeper.keep("second").unwrap(), None);

@@ -1,15 +1,15 @@
-//! Where a deployment comes from: the commit and the build, as the environment of a CI job and the work tree tell them.
+//! Detects a deployment's commit and build from CI variables and the Git work tree.
 //!
-//! Nothing of it is needed: what is not known is left out, and what cannot be read is not known.
+//! All of it is optional: anything that cannot be read is omitted.
 
 use serde_json::{Map, Value};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// A CI, and the variables in which it tells each fact; the first that is set counts.
+/// A CI system and the variables for each field. The first variable that is set wins.
 struct Ci {
-    /// Set by this CI alone.
+    /// A variable that only this CI system sets.
     sign: &'static str,
     git: &'static [(&'static str, &'static [&'static str])],
     build: &'static [(&'static str, &'static [&'static str])],
@@ -30,7 +30,7 @@ const CIS: &[Ci] = &[
         sign: "GITHUB_ACTIONS",
         git: &[
             ("sha", &["GITHUB_SHA"]),
-            // Of a pull request the ref is a merge that nobody has made.
+            // For a pull request, the ref is a synthetic merge commit.
             ("branch", &["GITHUB_HEAD_REF", "GITHUB_REF_NAME"]),
             ("repo", &["GITHUB_REPOSITORY"]),
         ],
@@ -74,8 +74,7 @@ const CIS: &[Ci] = &[
     },
 ];
 
-/// What is known of the commit and of the build, as `POST /v3/deploy` takes them: `git` and `ci`, each only where
-/// something is known. What the CI says wins over the work tree.
+/// Returns the `git` and `ci` fields of `POST /v3/deploy`, omitting empty ones. CI variables override the work tree.
 pub(crate) fn known(var: &dyn Fn(&str) -> Option<String>, folder: &Path) -> Map<String, Value> {
     let var = |name: &str| var(name).filter(|it| !it.trim().is_empty());
     let mut git = of_work_tree(folder);
@@ -101,19 +100,20 @@ pub(crate) fn known(var: &dyn Fn(&str) -> Option<String>, folder: &Path) -> Map<
     parts.map(|(name, it)| (name.to_owned(), Value::Object(it))).collect()
 }
 
-/// The pull request that a job of GitHub is about. No variable has it when that was merged: the ref is then its base's.
+/// Reads the pull request number from GitHub's event file. After a merge no variable has it, because the ref is the
+/// base branch.
 fn github_pr(var: &dyn Fn(&str) -> Option<String>) -> Option<String> {
     let event = fs::read(var("GITHUB_EVENT_PATH")?).ok()?;
     let event: Value = serde_json::from_slice(&event).ok()?;
     event["pull_request"]["number"].as_u64().map(|it| it.to_string())
 }
 
-/// A fact in the form in which it is kept; none if it says nothing.
+/// Normalizes a field's value. Returns `None` if it is empty.
 fn tidy(name: &str, text: &str) -> Option<String> {
     let text = text.trim();
     let tidied = match name {
         "pr" => {
-            // A number, or an address that ends in one; and what is no pull request is `false`.
+            // Either a number, a URL that ends in one, or `false` if there is no pull request.
             let number = text.split('/').rev().find(|it| !it.is_empty() && it.bytes().all(|it| it.is_ascii_digit()));
             return number.map(str::to_owned);
         }
@@ -125,7 +125,7 @@ fn tidy(name: &str, text: &str) -> Option<String> {
     Some(tidied).filter(|it| !it.is_empty())
 }
 
-/// An address without the user and password that may stand in it: a version is read by many.
+/// Removes credentials from a URL, because versions are widely readable.
 fn without_password(url: &str) -> String {
     let Some((scheme, rest)) = url.split_once("://") else { return url.to_owned() };
     let end = rest.find('/').unwrap_or(rest.len());
@@ -133,12 +133,12 @@ fn without_password(url: &str) -> String {
     format!("{scheme}://{host}{}", &rest[end..])
 }
 
-/// What is checked out in a folder, or in one around it.
+/// Returns the checkout of the work tree that contains `folder`.
 fn of_work_tree(folder: &Path) -> Map<String, Value> {
     let mut facts = Map::new();
     let Some(own) = folder.ancestors().find_map(|it| repository(&it.join(".git"))) else { return facts };
     let read = |path: PathBuf| fs::read_to_string(path).ok().map(|it| it.trim().to_owned());
-    // Work trees beside the first one share all but what is checked out.
+    // Linked work trees share everything except HEAD.
     let shared = read(own.join("commondir")).map_or_else(|| own.clone(), |it| own.join(it));
     let Some(head) = read(own.join("HEAD")) else { return facts };
     let sha = match head.strip_prefix("ref: ") {
@@ -161,7 +161,7 @@ fn of_work_tree(folder: &Path) -> Map<String, Value> {
     facts
 }
 
-/// Where a work tree's repository is: a folder, or a file that names it.
+/// Resolves `.git`, which is a directory or a file that points to one.
 fn repository(path: &Path) -> Option<PathBuf> {
     if path.is_dir() {
         return Some(path.to_owned());
@@ -170,14 +170,14 @@ fn repository(path: &Path) -> Option<PathBuf> {
     Some(path.parent()?.join(text.trim().strip_prefix("gitdir: ")?))
 }
 
-/// The first line of a commit's message, where there is a `git` to read it.
+/// Returns a commit's subject, if `git` is installed.
 fn subject(repository: &Path, sha: &str) -> Option<String> {
     let text = git(repository, &["--git-dir", ".", "cat-file", "commit", sha])?;
     let (_, message) = text.split_once("\n\n")?;
     tidy("subject", message)
 }
 
-/// What git says in a folder, if it does.
+/// Runs git in a directory and returns its output on success.
 pub(crate) fn git(folder: &Path, args: &[&str]) -> Option<String> {
     let mut git = Command::new("git");
     git.arg("-C").arg(folder).args(args).stdin(Stdio::null()).stderr(Stdio::null());
@@ -185,7 +185,7 @@ pub(crate) fn git(folder: &Path, args: &[&str]) -> Option<String> {
     Some(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// The address of the remote that a clone came from.
+/// Returns the URL of the `origin` remote.
 fn origin_of(config: &str) -> Option<String> {
     let lines = config.lines().map(str::trim).skip_while(|it| *it != r#"[remote "origin"]"#).skip(1);
     let own = lines.take_while(|it| !it.starts_with('['));
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn every_ci_tells_commit_and_build() {
+    fn detects_commit_and_build_in_each_ci() {
         let ci = [("CIRCLECI", "true"), ("CIRCLE_SHA1", SHA), ("CIRCLE_BRANCH", "main"), ("CIRCLE_BUILD_NUM", "8812")];
         let pr = [("CIRCLE_PULL_REQUEST", "https://github.example/pay/api/pull/1423"), ("CIRCLE_USERNAME", "ada")];
         assert_eq!(
@@ -234,11 +234,11 @@ mod tests {
         assert_eq!(of_ci(&ci), json!({ "git": { "subject": "One" } }));
         let ci = [("JENKINS_URL", "x"), ("GIT_BRANCH", "origin/main"), ("GIT_URL", "https://ada:pw@git.example/pay")];
         assert_eq!(of_ci(&ci), json!({ "git": { "branch": "main", "repo": "https://git.example/pay" } }));
-        assert_eq!(of_ci(&[("GIT_COMMIT", SHA)]), json!({}), "that may be anybody's");
+        assert_eq!(of_ci(&[("GIT_COMMIT", SHA)]), json!({}), "GIT_COMMIT alone does not identify Jenkins");
     }
 
     #[test]
-    fn a_pull_request_is_known_on_github_when_it_is_closed_too() {
+    fn detects_closed_github_pull_request() {
         let event = tempfile::NamedTempFile::new().unwrap();
         fs::write(&event, r#"{ "action": "closed", "pull_request": { "number": 1423, "merged": true } }"#).unwrap();
         let path = event.path().to_str().unwrap();
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn a_work_tree_tells_what_is_checked_out() {
+    fn reads_checkout_from_work_tree() {
         let root = tempfile::tempdir().unwrap();
         let write = |path: &str, text: &str| {
             let path = root.path().join(path);

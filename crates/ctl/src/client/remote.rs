@@ -1,4 +1,4 @@
-//! The cluster, by its HTTP API: requests, the choice of a server, and what its refusals mean.
+//! The HTTP API client: requests, server failover and error mapping.
 
 mod socket;
 
@@ -19,29 +19,28 @@ use wire::codes::Code;
 use wire::v2::{Details, ErrorBody, ErrorDetail};
 use wire::v3::Problem;
 
-/// A server that takes longer to accept a connection is passed over.
+/// After this, the client tries the next server.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A server that takes longer to say anything is not looked at.
+/// Timeout for probing a server's certificate.
 const GREETED_WITHIN: Duration = Duration::from_secs(10);
 
-/// Longer than a server takes for its slowest refusal: a write that waits for a quorum.
+/// Longer than a server's slowest failure, which is a write that waits for a quorum.
 const ANSWER_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// No answer is longer; a thousand apps with a hundred instances each are a tenth of it.
+/// A thousand apps with a hundred instances each take a tenth of this.
 const MAX_ANSWER_BYTES: usize = 512 * 1024 * 1024;
 
-/// What this program calls itself.
 const AGENT: &str = concat!("ekiden/", env!("CARGO_PKG_VERSION"));
 
-/// One request.
+/// An API request.
 #[derive(Clone, Debug)]
 pub(crate) struct Request {
     method: Method,
     path: String,
     query: Vec<(&'static str, String)>,
     body: Option<String>,
-    /// By this name it is carried out once, however often it comes.
+    /// The idempotency key.
     once: Option<String>,
 }
 
@@ -66,49 +65,49 @@ impl Request {
         Self::new(Method::DELETE, path)
     }
 
-    /// Deletes what the body lists.
+    /// Creates a DELETE request with a body.
     pub(crate) fn delete_listed(path: impl AsRef<str>, body: impl Into<String>) -> Self {
         Self { body: Some(body.into()), ..Self::delete(path) }
     }
 
-    /// Adds a parameter.
+    /// Adds a query parameter.
     pub(crate) fn with(mut self, name: &'static str, value: impl AsRef<str>) -> Self {
         self.query.push((name, value.as_ref().to_owned()));
         self
     }
 
-    /// Adds a parameter where it is wanted.
+    /// Adds `name=true` if `wanted`.
     pub(crate) fn with_flag(self, name: &'static str, wanted: bool) -> Self {
         if wanted { self.with(name, "true") } else { self }
     }
 
-    /// Gives it a name, by which the server carries it out once: it may be sent again.
+    /// Sets an idempotency key, which makes the request safe to retry.
     pub(crate) fn once(self, name: impl Into<String>) -> Self {
         Self { once: Some(name.into()), ..self }
     }
 
-    /// Whether nothing is done twice if it is sent again.
+    /// Returns whether the request is safe to retry.
     fn is_repeatable(&self) -> bool {
         self.method == Method::GET || self.once.is_some()
     }
 
-    /// Whether it changes something.
+    /// Returns whether the request is a write.
     pub(crate) fn is_change(&self) -> bool {
         self.method != Method::GET
     }
 
-    /// Method and path, as in a log.
+    /// Returns the method and target.
     pub(crate) fn line(&self) -> String {
         format!("{} {}", self.method, self.target())
     }
 
-    /// The verb that shows what there is of what is asked for.
+    /// Returns the command that lists objects of the requested kind.
     fn overview(&self) -> Option<&'static str> {
         let (_, noun) = self.path.split_once("/v2/").or_else(|| self.path.split_once("/v3/"))?;
         match noun.split(['/', ':']).next()? {
             _ if self.path.contains("versions/") => None,
             "apps" if self.path.ends_with("/rollback") => Some("app versions ID"),
-            // What is changed was there a moment before: it is the version to go back to that is not.
+            // The app existed a moment ago, so it is the rollback version that is missing.
             "apps" if self.method == Method::PUT => Some("app versions ID"),
             "apps" => Some("app list"),
             "pods" => Some("pod list"),
@@ -124,62 +123,62 @@ impl Request {
     }
 }
 
-/// A cluster's servers.
+/// A client for a cluster's servers.
 pub(crate) struct Remote {
     servers: Vec<String>,
-    /// The one that answered last: it is asked first.
+    /// The server that responded last, which is tried first.
     last: Cell<usize>,
     client: Client,
-    /// Who asks, as the header has it.
+    /// The user header.
     user: Option<HeaderValue>,
-    /// By what it is known, where it has a token.
+    /// The `Authorization` header.
     token: Option<HeaderValue>,
-    /// What the server remarked on changes that it took.
+    /// Warnings from successful writes.
     remarks: RefCell<Vec<String>>,
-    /// The deployment of the last change, where a header names it.
+    /// The deployment ID from the last write's response header.
     deployment: RefCell<Option<String>>,
-    /// Where the last change stands that was not made because others hold what it wants.
+    /// The queue position of the last write that was blocked by a lock.
     place: RefCell<Option<Place>>,
 }
 
-/// A place among those who wait for others.
+/// A position in the queue for a lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Place {
-    /// By which it is known when it comes again.
+    /// The ticket that keeps the position across retries.
     pub(crate) name: String,
-    /// How many go first, with it.
+    /// The position in the queue, counting this request.
     pub(crate) position: String,
 }
 
-/// Names fields of a definition that have no effect.
+/// Lists the fields of a definition that have no effect.
 const WARNINGS: &str = "x-ekiden-warnings";
 
-/// Names the deployment that carries a change out.
+/// Identifies the deployment that applies a change.
 const DEPLOYMENT: &str = "marathon-deployment-id";
 
-/// Name the place of who waits in vain, and how many are before it.
+/// The ticket and position of a request that is queued for a lock.
 const PLACE: [&str; 2] = ["ekiden-place", "ekiden-position"];
 
-/// A stream is sent to the leader; more than one step there is a circle.
+/// Streams are redirected to the leader. More redirects than this indicate a loop.
 const REDIRECTS_MAX: usize = 3;
 
 impl Remote {
-    /// Reads a list of URLs, as typed. Those by `https` are known by this CA. `user` is who asks there, `login` by what it
-    /// is known: the whole of the header, as `Bearer …`.
+    /// Creates a client from a comma-separated list of URLs. `login` is the complete `Authorization` value, such as
+    /// `Bearer …`.
     pub(crate) fn new(urls: &str, trust: &Trust, user: Option<&str>, login: Option<&str>) -> Result<Self> {
         let servers =
             urls.split(',').map(str::trim).filter(|it| !it.is_empty()).map(server).collect::<Result<Vec<_>>>()?;
         if servers.is_empty() {
-            return Err(Error::new(Kind::Usage, "no server is named").hint("write --url https://host:port"));
+            return Err(Error::new(Kind::Usage, "no server URL given").hint("use --url https://host:port"));
         }
         let is_secure = servers.iter().any(|it| it.starts_with("https:"));
         let client = Client::new(Proxies::from_env(), CONNECT_TIMEOUT, trust, is_secure)
-            .map_err(|why| Error::new(Kind::Usage, why).hint("a file with certificates is expected, in PEM"))?;
-        // A name has no character that a header refuses.
+            .map_err(|why| Error::new(Kind::Usage, why).hint("expected a file with PEM certificates"))?;
+        // Percent-encoding makes any name a valid header value.
         let user = user.and_then(|it| HeaderValue::from_str(&text::percent(it)).ok());
         let token = login.map(HeaderValue::from_str).transpose();
-        let mut token = token.map_err(|_| Error::new(Kind::Usage, "what is named as a token is none"))?;
-        // It is in nothing that is printed.
+        let mut token = token.map_err(|_| Error::new(Kind::Usage, "the token contains invalid characters"))?;
+        // Keeps the token out of debug output.
         if let Some(it) = &mut token {
             it.set_sensitive(true);
         }
@@ -187,40 +186,39 @@ impl Remote {
         Ok(Self { servers, last: Cell::new(0), client, user, token, remarks, deployment, place })
     }
 
-    /// Takes what the server remarked since this was asked last.
+    /// Takes the warnings received since the last call.
     pub(crate) fn take_remarks(&self) -> Vec<String> {
         self.remarks.take()
     }
 
-    /// Takes the deployment of the last change, where a header named it.
+    /// Takes the deployment ID of the last write, if any.
     pub(crate) fn take_deployment(&self) -> Option<String> {
         self.deployment.take()
     }
 
-    /// Takes the place of the last change, where it waited in vain.
+    /// Takes the queue position of the last write, if it was blocked.
     pub(crate) fn take_place(&self) -> Option<Place> {
         self.place.take()
     }
 
-    /// The one that is asked first.
+    /// Returns the server that is tried first.
     pub(crate) fn first_server(&self) -> &str {
         &self.servers[self.last.get()]
     }
 
-    /// All servers, as typed.
+    /// Returns all server URLs, comma-separated.
     pub(crate) fn name(&self) -> String {
         self.servers.join(",")
     }
 
-    /// Sends a request to the first server that takes it, and returns the body of its answer.
+    /// Sends a request to the first server that accepts it, and returns the response body.
     pub(crate) async fn send(&self, request: &Request) -> Result<Bytes> {
-        // A change that may be sent again is tried twice: a leader that was lost on the way has a successor by then.
+        // Idempotent writes get a second round, by which time a failed leader has been replaced.
         let rounds = if request.once.is_some() { 2 } else { 1 };
         self.first(rounds, async |server| self.send_to(server, request).await).await
     }
 
-    /// Asks the servers one after another, first the one that answered last, until one does it, or says what the others
-    /// would say too.
+    /// Tries each server, starting with the last one that responded, until one succeeds or fails with a final error.
     async fn first<T>(&self, rounds: usize, ask: impl AsyncFn(&str) -> Result<T, Attempt>) -> Result<T> {
         let n = self.servers.len();
         let mut failed = Vec::new();
@@ -232,7 +230,7 @@ impl Remote {
                 }
                 Err(attempt) => {
                     let is_last = matches!(attempt, Attempt::Final(_));
-                    // What it said in an earlier round is out of date.
+                    // Keep only each server's latest error.
                     failed.retain(|it: &(&str, Attempt)| it.0 != self.servers[at]);
                     failed.push((&*self.servers[at], attempt));
                     if is_last {
@@ -245,7 +243,7 @@ impl Remote {
     }
 
     async fn send_to(&self, server: &str, request: &Request) -> Result<Bytes, Attempt> {
-        let place = format!("{} of {server}", request.line());
+        let place = format!("{} on {server}", request.line());
         let failed = |err: Error| Attempt::Final(err.at(place.clone()));
         let built = self.build(server, request).map_err(failed)?;
         let exchange = async {
@@ -257,7 +255,7 @@ impl Remote {
         };
         let (head, body) = match tokio::time::timeout(ANSWER_TIMEOUT, exchange).await {
             Ok(done) => done.map_err(|err| err.at(&place))?,
-            Err(_) => return Err(self.cut("no answer for 60 s", request).at(&place)),
+            Err(_) => return Err(self.cut("timed out after 60 s", request).at(&place)),
         };
         if head.status.is_success() {
             let remark = head.headers.get(WARNINGS).and_then(|it| it.to_str().ok());
@@ -275,14 +273,14 @@ impl Remote {
         let retry_after = head.headers.get(header::RETRY_AFTER).and_then(|it| it.to_str().ok());
         let err = refusal(head.status, &body, retry_after).at(place);
         let err = match request.overview() {
-            Some(verb) if err.kind == Kind::NotFound => err.hint(format!("`ekiden {verb}` shows what there is")),
+            Some(verb) if err.kind == Kind::NotFound => err.hint(format!("run `ekiden {verb}` to list them")),
             _ => err,
         };
         let next = matches!(err.kind, Kind::Unreachable | Kind::Temporary) && request.is_repeatable();
         Err(if next { Attempt::Refused(err) } else { Attempt::Final(err) })
     }
 
-    /// Asks each server by itself whether it answers; returns why not.
+    /// Pings each server and returns its error, if any.
     pub(crate) async fn ping(&self) -> Vec<(String, Option<String>)> {
         let mut answers = Vec::new();
         for server in &self.servers {
@@ -292,11 +290,10 @@ impl Remote {
         answers
     }
 
-    /// A server that is not believed, and the authority that made its certificate; `None` where nothing is known against
-    /// any of them.
+    /// Returns the first server whose CA is not trusted, with that CA's fingerprint.
     pub(crate) async fn stranger(&self) -> Option<(&str, Fingerprint)> {
         for server in self.servers.iter().filter(|it| it.starts_with("https:")) {
-            // Without a token.
+            // Do not send the token.
             let Ok(ping) = hyper::Request::get(format!("{server}/ping")).body(Full::default()) else { continue };
             let answer = tokio::time::timeout(GREETED_WITHIN, self.client.request(ping)).await;
             if let Ok(Err(err)) = answer
@@ -308,7 +305,7 @@ impl Remote {
         None
     }
 
-    /// Opens a stream of events on the first server that has one, behind the event of this id.
+    /// Opens an event stream on the first available server, resuming after `last_event_id`.
     pub(crate) async fn stream(&self, request: &Request, last_event_id: Option<&str>) -> Result<Incoming> {
         self.first(1, async |server| self.stream_from(server, request, last_event_id).await).await
     }
@@ -338,15 +335,15 @@ impl Remote {
             let built = built.map_err(|err| Attempt::Final(Error::new(Kind::Usage, err.to_string()).at(&place)))?;
             let answer = match tokio::time::timeout(ANSWER_TIMEOUT, self.client.request(built)).await {
                 Ok(answer) => answer.map_err(|err| self.broken(&err, request).at(&place))?,
-                Err(_) => return Err(self.cut("no answer for 60 s", request).at(&place)),
+                Err(_) => return Err(self.cut("timed out after 60 s", request).at(&place)),
             };
             if answer.status().is_success() {
                 return Ok(answer.into_body());
             }
             let location = answer.headers().get(header::LOCATION).and_then(|it| it.to_str().ok());
             if let Some(location) = location.filter(|_| answer.status().is_redirection()) {
-                // Where servers stand behind something that speaks TLS for them, their own addresses lead nowhere: then it
-                // is read as pages do, from here alone.
+                // Behind a proxy that terminates TLS, the servers' own addresses are unreachable. Ask this server to
+                // forward the stream, as it does for the web UI.
                 if server.starts_with("https:") && !location.starts_with("https:") {
                     is_passed_on = true;
                 } else {
@@ -356,7 +353,7 @@ impl Remote {
             }
             return Err(socket::refused(answer).await.at(&place));
         }
-        let err = Error::new(Kind::Unreachable, "the servers send each other the reader of events in a circle");
+        let err = Error::new(Kind::Unreachable, "too many redirects for the event stream");
         Err(Attempt::Refused(err.at(url)))
     }
 
@@ -379,10 +376,10 @@ impl Remote {
             .header(header::CONTENT_TYPE, "application/json")
             .header(header::USER_AGENT, AGENT)
             .body(Full::from(body))
-            .map_err(|err| Error::new(Kind::Usage, format!("this cannot be asked for: {err}")))
+            .map_err(|err| Error::new(Kind::Usage, format!("cannot build the request: {err}")))
     }
 
-    /// No connection, or one that ended without an answer.
+    /// Classifies a connection error.
     fn broken(&self, err: &hyper_util::client::legacy::Error, request: &Request) -> Attempt {
         let why = root_cause(err);
         if let Some(fault) = Fault::of(err) {
@@ -393,34 +390,34 @@ impl Remote {
             return Attempt::Silent(Error::new(Kind::Unreachable, why).hint(hint));
         }
         if err.is_connect() {
-            let err = Error::new(Kind::Unreachable, format!("no server answers: {why}"));
+            let err = Error::new(Kind::Unreachable, format!("cannot connect: {why}"));
             return Attempt::Silent(err.hint(self.hint()));
         }
         self.cut(&why, request)
     }
 
-    /// The connection ended before the answer did: a change may have been made.
+    /// Classifies a connection that closed before the response. A write may have been applied.
     fn cut(&self, why: &str, request: &Request) -> Attempt {
-        let err = Error::new(Kind::Unreachable, format!("the connection ended before the answer: {why}"));
+        let err = Error::new(Kind::Unreachable, format!("no response from the server: {why}"));
         if request.is_repeatable() {
             return Attempt::Silent(err.hint(self.hint()));
         }
-        let hint = "the change may have been made all the same: look with `ekiden app list` before repeating it";
+        let hint = "the change may have been applied; check with `ekiden app list` before retrying";
         Attempt::Final(err.hint(hint))
     }
 
     fn hint(&self) -> String {
-        format!("is Ekiden running at {}? Name another one with --url, EKIDEN_URL or `ekiden context`", self.name())
+        format!("is Ekiden running at {}? Select another cluster with --url, EKIDEN_URL or `ekiden context`", self.name())
     }
 }
 
-/// How one server failed.
+/// How a request to one server failed.
 enum Attempt {
-    /// It says nothing; another may do better, and nothing was changed.
+    /// No response. Nothing changed, so another server can be tried.
     Silent(Error),
-    /// It says why not; another may do better, and nothing was changed.
+    /// A retryable error response. Nothing changed, so another server can be tried.
     Refused(Error),
-    /// This is the answer.
+    /// Trying another server would not help or is not safe.
     Final(Error),
 }
 
@@ -440,35 +437,36 @@ impl Attempt {
     }
 }
 
-/// Why a server is asked for nothing, and what helps.
+/// Converts a TLS verification failure to an error with a hint.
 pub(crate) fn distrust(fault: &Fault) -> Error {
     let hint = match fault {
         Fault::Plain => {
-            let err = Error::new(Kind::Unreachable, "the server does not speak TLS");
-            return err.hint("write http:// before its address, if nobody can listen in on the way");
+            let err = Error::new(Kind::Unreachable, "the server does not use TLS");
+            return err.hint("use an http:// URL if the network is trusted");
         }
         Fault::Authority(it) => format!(
-            "if `ekiden server ca` on the machine of a member says {it} too, `--ca-fingerprint {it}` makes it known; \
-             `ekiden context add` remembers it. Another CA is named by --ca-file"
+            "if `ekiden server ca` on a server also prints {it}, trust it with `--ca-fingerprint {it}` and save it \
+             with `ekiden context add`. For a different CA, use --ca-file"
         ),
         Fault::Time(_) => {
-            "look at the clocks of both machines; if they are right, the server needs a new certificate".into()
+            "check the clocks of both hosts; if they are correct, the server needs a new certificate".into()
         }
         Fault::Name { called, .. } => format!(
-            "call it by a name that is in its certificate, or have the operator add {called} to `hosts` of every member"
+            "use a name from the server's certificate, or ask an operator to add {called} to `allowed_hosts` on \
+             every server"
         ),
         Fault::Other(_) => "is this an Ekiden server?".into(),
     };
-    Error::new(Kind::Unreachable, format!("the server is not who it should be: {fault}")).hint(hint)
+    Error::new(Kind::Unreachable, format!("cannot verify the server's certificate: {fault}")).hint(hint)
 }
 
-/// What servers say together of which none did as asked. One that answers knows more than those that are silent; it may
-/// know no leader because they are.
+/// Combines the errors of all servers. An error response takes precedence over no response, although the unreachable
+/// servers may be why there is no leader.
 fn together(mut failed: Vec<(&str, Attempt)>) -> Error {
     let is_silent = |it: &(&str, Attempt)| matches!(it.1, Attempt::Silent(_));
     let (n, n_silent) = (failed.len(), failed.iter().filter(|it| is_silent(it)).count());
     if failed.is_empty() {
-        return Error::new(Kind::Unreachable, "no server answers");
+        return Error::new(Kind::Unreachable, "no server is reachable");
     }
     let told = failed.iter().position(|it| !is_silent(it)).unwrap_or(0);
     let err = failed.remove(told).1.into_error();
@@ -481,14 +479,14 @@ fn together(mut failed: Vec<(&str, Attempt)>) -> Error {
         return err;
     }
     err.hint(format!(
-        "{n_silent} of {n} servers do not answer: a cluster has a leader only while more than half of its members run \
-         and reach each other"
+        "{n_silent} of {n} servers are unreachable; a cluster has a leader only while a majority of its servers are \
+         running and connected"
     ))
 }
 
-/// One server's base URL, without slash at its end.
+/// Parses a server's base URL and removes any trailing slash.
 fn server(typed: &str) -> Result<String> {
-    // As servers speak where nothing else is said: by TLS, unless they are on this machine.
+    // Match the server's default: TLS, except on loopback.
     let is_here = ["localhost", "127.", "[::1]"].iter().any(|it| typed.starts_with(it));
     let url = match typed {
         _ if typed.contains("://") => typed.to_owned(),
@@ -496,28 +494,28 @@ fn server(typed: &str) -> Result<String> {
         _ => format!("https://{typed}"),
     };
     let wrong = |why: &str| {
-        Error::new(Kind::Usage, format!("`{typed}` is no server: {why}")).hint("write https://host:port, or host:port")
+        Error::new(Kind::Usage, format!("`{typed}` is not a valid server URL: {why}")).hint("use https://host:port or host:port")
     };
     let uri: Uri = url.parse().map_err(|err: hyper::http::uri::InvalidUri| wrong(&err.to_string()))?;
     match uri.scheme_str() {
         Some("http" | "https") => {}
-        _ => return Err(wrong("only http:// and https:// are known")),
+        _ => return Err(wrong("only http:// and https:// are supported")),
     }
     if uri.authority().is_some_and(|it| it.as_str().contains('@')) {
-        // Not shown again either.
-        let err = Error::new(Kind::Usage, "a server's address has no password: others can read what is typed");
-        return Err(err.hint("name a file that has it"));
+        // Do not echo the URL.
+        let err = Error::new(Kind::Usage, "a server URL must not contain a password, because other users can see the command line");
+        return Err(err.hint("put the credentials in a file instead"));
     }
     if uri.host().is_none_or(str::is_empty) {
         return Err(wrong("it has no host"));
     }
     if uri.query().is_some() {
-        return Err(wrong("it has a query"));
+        return Err(wrong("it has a query string"));
     }
     Ok(url.trim_end_matches('/').to_owned())
 }
 
-/// What helps against these is for those who write requests: here this program does.
+/// Errors whose hints are meant for API clients, not for CLI users.
 const OF_REQUESTS: [Code; 9] = [
     Code::Malformed,
     Code::Method,
@@ -530,14 +528,14 @@ const OF_REQUESTS: [Code; 9] = [
     Code::Invalid,
 ];
 
-/// What a refusal means, in Marathon's form or in that of `/v3`.
+/// Parses an error response, in Marathon's format or that of `/v3`.
 fn refusal(status: StatusCode, body: &[u8], retry_after: Option<&str>) -> Error {
     let Ok(problem) = serde_json::from_slice::<Problem>(body) else {
         return refused(status, serde_json::from_slice(body).unwrap_or_default(), retry_after);
     };
     let Problem { title, detail, code, hint, violations, deployments, .. } = problem;
     let (message, details) = match violations[..] {
-        // The details say all of it.
+        // The violations make `detail` redundant.
         [_, ..] => {
             (title, Some(violations.into_iter().map(|it| ErrorDetail { path: it.path, errors: vec![it.message] })))
         }
@@ -545,17 +543,17 @@ fn refusal(status: StatusCode, body: &[u8], retry_after: Option<&str>) -> Error 
     };
     let details = details.map(|it| Details::List(it.collect()));
     let err = refused(status, ErrorBody { message, details, deployments }, retry_after);
-    // What this program would do about it is said already, where it knows better than the server.
+    // The CLI's own hint takes precedence over the server's.
     let is_for_people = Code::parse(&code).is_none_or(|it| !OF_REQUESTS.contains(&it));
     let hint = err.hint.clone().or_else(|| is_for_people.then(|| hint.into()));
     Error { code: Some(code.into()), hint, ..err }
 }
 
 fn refused(status: StatusCode, answer: ErrorBody, retry_after: Option<&str>) -> Error {
-    let what = if answer.message.is_empty() { format!("the server answers {status}") } else { answer.message };
+    let what = if answer.message.is_empty() { format!("the server responded with {status}") } else { answer.message };
     let err = match status.as_u16() {
         401 => Error::new(Kind::Denied, what).hint(
-            "`ekiden login` where your company's logins are good, or name a file with your token by --token-file",
+            "run `ekiden login` if the cluster uses single sign-on, or pass a token with --token-file",
         ),
         403 => Error::new(Kind::Denied, what),
         404 => Error::new(Kind::NotFound, what),
@@ -565,7 +563,7 @@ fn refused(status: StatusCode, answer: ErrorBody, retry_after: Option<&str>) -> 
         429 => Error::new(Kind::Temporary, what).hint(again(retry_after)),
         503 if retry_after.is_some() => Error::new(Kind::Temporary, what).hint(again(retry_after)),
         502..=504 => {
-            Error::new(Kind::Unreachable, what).hint("the cluster has no leader now; try again in some seconds")
+            Error::new(Kind::Unreachable, what).hint("the cluster has no leader; try again in a few seconds")
         }
         _ => Error::new(Kind::Unexpected, what).detail(format!("status {status}")),
     };
@@ -581,9 +579,9 @@ fn refused(status: StatusCode, answer: ErrorBody, retry_after: Option<&str>) -> 
 }
 
 fn locked(deployment: &str) -> Error {
-    Error::new(Kind::Locked, "locked by a deployment that is under way").hint(format!(
-        "`ekiden deployment watch {deployment}` follows it, `ekiden deployment rollback {deployment}` takes it back, \
-         --force takes over from it"
+    Error::new(Kind::Locked, "locked by a running deployment").hint(format!(
+        "follow it with `ekiden deployment watch {deployment}`, roll it back with `ekiden deployment rollback \
+         {deployment}`, or override it with --force"
     ))
 }
 
@@ -607,28 +605,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn servers_are_read_as_people_write_them() {
+    fn parses_server_urls() {
         let read =
             |typed: &str| Remote::new(typed, &Trust::System, None, None).map(|it| it.servers).map_err(|it| it.what);
         assert_eq!(read("localhost:8080").unwrap(), ["http://localhost:8080"]);
         assert_eq!(read("http://a:1/, b:2").unwrap(), ["http://a:1", "https://b:2"]);
         assert_eq!(read("https://a/").unwrap(), ["https://a"]);
         assert!(read("ftp://a").unwrap_err().contains("only http://"));
-        assert!(read(" ,").unwrap_err().contains("no server is named"));
+        assert!(read(" ,").unwrap_err().contains("no server URL given"));
         assert!(read("http://").is_err());
         let err = read("https://me:secret@a").unwrap_err();
-        assert!(err.contains("has no password") && !err.contains("secret"), "{err}");
+        assert!(err.contains("must not contain a password") && !err.contains("secret"), "{err}");
         assert!(read("a b").is_err());
     }
 
     #[test]
-    fn a_request_is_written_safely() {
+    fn percent_encodes_requests() {
         let request = Request::get("/v2/apps//demo/a b?c").with_flag("force", true).with("host", "a&b");
         assert_eq!(request.line(), "GET /v2/apps//demo/a%20b%3Fc?force=true&host=a%26b");
     }
 
     #[test]
-    fn every_violation_is_told_with_its_place() {
+    fn prints_each_violation_with_its_path() {
         let body = br#"{"message":"Object is not valid","details":[
             {"path":"/cpus","errors":["must be >= 0","x\u001b[2J"]},{"path":"/id","errors":["bad"]}]}"#;
         let err = refusal(StatusCode::UNPROCESSABLE_ENTITY, body, None);
@@ -640,7 +638,7 @@ mod tests {
     }
 
     #[test]
-    fn problems_are_told_with_their_codes() {
+    fn prints_problem_codes() {
         let body = br#"{"type":"/v3/errors/E0142","title":"The definition is not valid","status":422,"code":"E0142",
             "detail":"/cpus: must be >= 0; and 1 more","hint":"Send the request again.",
             "violations":[{"path":"/cpus","message":"must be >= 0"},{"path":"/id","message":"bad"}]}"#;
@@ -650,7 +648,7 @@ mod tests {
             err.to_string(),
             "error E0142: The definition is not valid\n  /cpus: must be >= 0\n  /id: bad\n  \
              more: `ekiden explain E0142`\n",
-            "who types no request sends none again"
+            "hints for API clients are omitted"
         );
         let body = br#"{"type":"/v3/errors/E0302","title":"Somebody else has locked it","status":409,"code":"E0302",
             "detail":"'/web' is locked by anna","hint":"Ask the owner."}"#;
@@ -661,7 +659,7 @@ mod tests {
     }
 
     #[test]
-    fn refusals_have_the_kind_that_a_ci_needs() {
+    fn maps_http_status_to_error_kind() {
         let kind = |status, retry_after| refusal(StatusCode::from_u16(status).unwrap(), b"<html>", retry_after).kind;
         assert_eq!([kind(401, None), kind(403, None)], [Kind::Denied; 2]);
         assert_eq!(kind(404, None), Kind::NotFound);

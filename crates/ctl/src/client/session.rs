@@ -1,4 +1,4 @@
-//! What all verbs share, as meant: the cluster, the streams, how to print.
+//! State shared by all commands: the API client, the streams and the output settings.
 
 use crate::client::contexts::{Choice, Contexts};
 use crate::client::keeper::Keeper;
@@ -23,38 +23,38 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-/// Behind one request it is waited for others so long at most: proxies close what is silent for a minute.
+/// The longest lock wait per request, because proxies close connections that are idle for a minute.
 const WAIT: Duration = Duration::from_secs(20);
 
-/// One run of a verb.
+/// The context of one command invocation.
 pub(crate) struct Session<'a> {
-    /// Where the cluster is to be looked for.
+    /// Selects the cluster.
     choice: Choice,
-    /// Who asks there, as typed.
+    /// The value of `--as`.
     user: Option<String>,
-    /// The cluster, once somebody asked for it.
+    /// The API client, created on first use.
     remote: OnceCell<Remote>,
     io: &'a mut Io,
     output: Output,
     with_heading: bool,
     quiet: bool,
     assume_yes: bool,
-    /// Who asks does not say who he is.
+    /// Send requests without a token.
     is_stranger: bool,
     color_out: bool,
     color_err: bool,
-    /// For how long it is waited for others that hold what is to be changed.
+    /// How long to wait for a lock.
     patience: Option<Duration>,
-    /// Also for somebody's lock.
+    /// Also wait for locks set by users.
     waits_for_manual: bool,
-    /// The same stderr as that of `io`, for what is told while an answer is waited for.
+    /// A second handle to stderr, for printing while a request is pending.
     aside: Shared,
-    /// The deployments that are being watched: an interruption names them.
+    /// The deployments being watched, for the message on interruption.
     following: Rc<RefCell<Vec<String>>>,
 }
 
 impl<'a> Session<'a> {
-    /// Reaches for nothing yet.
+    /// Creates a session without connecting.
     pub(crate) fn new(global: &Global, io: &'a mut Io) -> Self {
         let colored = |terminal: bool| match global.color {
             Color::Always => true,
@@ -88,7 +88,6 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// The cluster.
     fn remote(&self) -> Result<&Remote> {
         if let Some(remote) = self.remote.get() {
             return Ok(remote);
@@ -99,12 +98,12 @@ impl<'a> Session<'a> {
         Ok(self.remote.get_or_init(|| remote))
     }
 
-    /// Asks without a token from now on: there may be none yet, or one that is over.
+    /// Stops sending the token, which may be missing or expired.
     pub(crate) const fn be_a_stranger(&mut self) {
         self.is_stranger = true;
     }
 
-    /// By what who asks is known: never typed, for what is typed others can read.
+    /// Reads the token. It is never a command line argument, which other users could see.
     fn token(&self, file: Option<PathBuf>) -> Result<Option<String>> {
         if self.is_stranger {
             return Ok(None);
@@ -116,11 +115,10 @@ impl<'a> Session<'a> {
         }
         let Some(file) = file.map(|it| self.io.dir.join(it)) else { return Ok(None) };
         let read = std::fs::read_to_string(&file);
-        let read = read.map_err(|err| Error::new(Kind::Usage, format!("the token cannot be read: {err}")));
+        let read = read.map_err(|err| Error::new(Kind::Usage, format!("cannot read the token: {err}")));
         Ok(Some(read.map_err(|err| err.at(file.display().to_string()))?.trim().to_owned()))
     }
 
-    /// Who asks.
     fn user(&self) -> Result<Option<String>> {
         let named = (self.io.var)("EKIDEN_USER").filter(|it| !it.is_empty());
         match (&self.user, named) {
@@ -132,27 +130,27 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// The file of the clusters that the person knows by name.
+    /// Returns the path of the contexts file.
     pub(crate) fn contexts(&self) -> PathBuf {
         Contexts::path(&self.io.config_dir)
     }
 
-    /// The CA that was typed.
+    /// Returns the path given by `--ca-file`.
     pub(crate) fn ca(&self) -> Option<PathBuf> {
         self.choice.ca.as_ref().map(|it| self.io.dir.join(it))
     }
 
-    /// The fingerprint of a CA that was typed.
+    /// Returns the value of `--ca-fingerprint`.
     pub(crate) fn ca_fingerprint(&self) -> Option<Fingerprint> {
         self.choice.ca_fingerprint.clone()
     }
 
-    /// The file with a token that was typed.
+    /// Returns the path given by `--token-file`.
     pub(crate) fn token_file(&self) -> Option<PathBuf> {
         self.choice.token_file.as_ref().map(|it| self.io.dir.join(it))
     }
 
-    /// What keeps the token of a login.
+    /// Returns where to store the login token.
     pub(crate) fn keeper(&self) -> Result<Keeper> {
         if let Some(file) = self.token_file() {
             return Ok(Keeper::File(file));
@@ -160,19 +158,19 @@ impl<'a> Session<'a> {
         let contexts = self.contexts();
         let known = Contexts::read(&contexts)?;
         let name = self.choice.name(&*self.io.var, &known).ok_or_else(|| {
-            let err = Error::new(Kind::Usage, "a login is kept with the name of its cluster, and none is chosen");
-            err.hint("`ekiden context add NAME URL` gives it one; or say by --token-file where your token is to be")
+            let err = Error::new(Kind::Usage, "cannot store the login: no context is selected");
+            err.hint("create one with `ekiden context add NAME URL`, or use --token-file")
         })?;
         known.get(&name)?;
         Ok(Keeper::Context { name, contexts })
     }
 
-    /// Says so where the environment has a token, which wins over that of a context.
+    /// Warns if a token in the environment overrides the context's.
     pub(crate) fn warn_of_token(&mut self) {
         self.warn_of(&["EKIDEN_TOKEN", "EKIDEN_TOKEN_FILE"]);
     }
 
-    /// Says so where the environment names a cluster, which wins over the file of contexts.
+    /// Warns if the environment overrides the current context.
     pub(crate) fn warn_of_environment(&mut self) {
         self.warn_of(&["EKIDEN_URL", "EKIDEN_CONTEXT"]);
     }
@@ -180,17 +178,17 @@ impl<'a> Session<'a> {
     fn warn_of(&mut self, names: &[&str]) {
         for name in names {
             if (self.io.var)(name).is_some_and(|it| !it.is_empty()) {
-                self.note_toned("warning: ", Tone::Busy, &format!("{name} is set, and wins over it"));
+                self.note_toned("warning: ", Tone::Busy, &format!("{name} is set and takes precedence"));
             }
         }
     }
 
-    /// Ends when the user interrupts.
+    /// Returns a future that completes when the user interrupts the command.
     pub(crate) fn interrupted(&mut self) -> Pin<Box<dyn Future<Output = ()>>> {
         std::mem::replace(&mut self.io.interrupted, Box::pin(std::future::pending()))
     }
 
-    /// What an interruption means now.
+    /// Returns the error to report for an interruption.
     pub(crate) fn interruption(&mut self) -> Error {
         if self.draws_in_place() {
             let _ = writeln!(self.io.stderr);
@@ -198,50 +196,50 @@ impl<'a> Session<'a> {
         let following = self.following.borrow();
         match &following[..] {
             [] => Error::new(Kind::Interrupted, "interrupted"),
-            ids => Error::new(Kind::Interrupted, "interrupted; the deployment goes on").hint(format!(
-                "`ekiden deployment watch {0}` follows it, `ekiden deployment rollback {1}` takes it back",
+            ids => Error::new(Kind::Interrupted, "interrupted; the deployment continues").hint(format!(
+                "follow it with `ekiden deployment watch {0}`, or roll it back with `ekiden deployment rollback {1}`",
                 ids.join(" "),
                 ids[0]
             )),
         }
     }
 
-    /// Names the deployments that are being watched from now on.
+    /// Records which deployments are being watched.
     pub(crate) fn set_following(&self, ids: impl IntoIterator<Item = String>) {
         *self.following.borrow_mut() = ids.into_iter().collect();
     }
 
-    /// Asks the cluster; the answer as its type and as it was printed.
+    /// Sends a request and returns the response, both parsed and as raw JSON.
     pub(crate) async fn ask<T: DeserializeOwned>(&self, request: Request) -> Result<(T, Value)> {
         let text = self.send(&request).await?;
-        let place = || format!("{} of {}", request.line(), self.servers());
+        let place = || format!("{} on {}", request.line(), self.servers());
         let odd = |err: serde_json::Error| {
-            Error::new(Kind::Unexpected, format!("the answer is not what was expected: {err}"))
+            Error::new(Kind::Unexpected, format!("unexpected response from the server: {err}"))
                 .at(place())
-                .hint("is this an Ekiden server, of the version of `ekiden version`?")
+                .hint("check that this is an Ekiden server, and compare versions with `ekiden version`")
         };
         let value: Value = serde_json::from_slice(&text).map_err(odd)?;
         Ok((T::deserialize(&value).map_err(odd)?, value))
     }
 
-    /// Asks for something that is no JSON.
+    /// Sends a request and returns the raw response body.
     pub(crate) async fn download(&self, request: &Request) -> Result<Bytes> {
         self.send(request).await
     }
 
-    /// Asks for something that is done without an answer worth reading.
+    /// Sends a request and discards the response body.
     pub(crate) async fn tell_empty(&self, request: Request) -> Result<()> {
         self.send(&request).await.map(drop)
     }
 
-    /// Sends a request; a change that others stand in the way of as often as the user has patience for.
+    /// Sends a request. Retries a write that is blocked by a lock until `--wait-for-lock` expires.
     async fn send(&self, request: &Request) -> Result<Bytes> {
         let remote = self.remote()?;
         let Some(patience) = self.patience.filter(|_| request.is_change()) else {
             return remote.send(request).await;
         };
         let began = Instant::now();
-        // The first answer comes at once, and says what it is waited for.
+        // The first attempt does not wait, so that the user immediately sees what blocks it.
         let mut wait = Duration::ZERO;
         let (mut place, mut told) = (None::<Place>, None::<(Place, Instant)>);
         loop {
@@ -259,7 +257,7 @@ impl<'a> Session<'a> {
             let Some(now) = place.clone().filter(|_| began.elapsed() < patience) else { return Err(err) };
             let heartbeat = self.io.pace.heartbeat;
             if told.as_ref().is_none_or(|(it, at)| it.position != now.position || at.elapsed() >= heartbeat) {
-                let line = format!("{}  waits: {}; {} in the line", text::clock(self.now_ms()), err.what, now.position);
+                let line = format!("{}  waiting: {}; position {} in the queue", text::clock(self.now_ms()), err.what, now.position);
                 if !self.quiet {
                     let _ = writeln!(self.aside.clone(), "{}", text::line(&line));
                 }
@@ -269,17 +267,17 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Asks each server by itself whether it answers; returns why not.
+    /// Pings each server and returns its error, if any.
     pub(crate) async fn ping(&self) -> Result<Vec<(String, Option<String>)>> {
         Ok(self.remote()?.ping().await)
     }
 
-    /// Takes the deployment of the last change, where the answer named it beside its body.
+    /// Takes the deployment ID from the last write's response header.
     pub(crate) fn take_deployment(&self) -> Option<String> {
         self.remote.get()?.take_deployment()
     }
 
-    /// Opens a stream of events, behind the event of this id.
+    /// Opens an event stream, resuming after `last_event_id`.
     pub(crate) async fn stream(&self, request: &Request, last_event_id: Option<&str>) -> Result<Incoming> {
         self.remote()?.stream(request, last_event_id).await
     }
@@ -289,7 +287,7 @@ impl<'a> Session<'a> {
         self.remote()?.socket(request).await
     }
 
-    /// Asks for what may not be there.
+    /// Sends a request and returns `None` if the resource is not found.
     pub(crate) async fn ask_if_there<T: DeserializeOwned>(&self, request: Request) -> Result<Option<(T, Value)>> {
         match self.ask(request).await {
             Ok(found) => Ok(Some(found)),
@@ -298,28 +296,28 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Whether data is printed as the server says it, for programs: then [`json`](Self::json) does it, whatever the form.
+    /// Returns whether the output is JSON, YAML or JSONPath, all of which [`json`](Self::json) prints.
     pub(crate) const fn is_json(&self) -> bool {
         self.output.is_value()
     }
 
-    /// Whether people read it, who are also told what stands beside a table.
+    /// Returns whether the output is human-readable.
     pub(crate) const fn is_for_people(&self) -> bool {
         self.output.is_for_people()
     }
 
-    /// Whether ids and versions are printed in full, and there is room for more columns.
+    /// Returns whether to print full IDs and versions, and extra columns.
     pub(crate) const fn is_wide(&self) -> bool {
         self.output.is_full()
     }
 
-    /// Prints data for programs.
+    /// Prints a value in the machine-readable format.
     pub(crate) fn json(&mut self, value: &impl Serialize) -> Result<()> {
         let text = self.output.whole(&to_value(value)?)?;
         self.data(&text)
     }
 
-    /// The same of values that come one after another.
+    /// Prints a stream of values in the machine-readable format.
     pub(crate) fn json_lines(&mut self, values: impl IntoIterator<Item = impl Serialize>) -> Result<()> {
         let mut text = String::new();
         for it in values {
@@ -328,8 +326,7 @@ impl<'a> Session<'a> {
         self.data(&text)
     }
 
-    /// Prints a row of what comes one after another, where that is wanted for programs that calculate; false where it is
-    /// not.
+    /// Prints one row of a stream if the format is CSV. Returns whether it did.
     pub(crate) fn csv_row(&mut self, heading: &[&str], row: &[&str]) -> Result<bool> {
         if self.output != Output::Csv {
             return Ok(false);
@@ -341,7 +338,7 @@ impl<'a> Session<'a> {
         Ok(true)
     }
 
-    /// Prints a table; `nothing` is said to people where it has no row.
+    /// Prints a table, or the note `nothing` if it is empty.
     pub(crate) fn table(&mut self, table: &Table, nothing: &str) -> Result<()> {
         if table.is_empty() {
             self.note(nothing);
@@ -355,7 +352,7 @@ impl<'a> Session<'a> {
         self.data(&rendered)
     }
 
-    /// Prints what is to be said of one thing.
+    /// Prints the details of one object.
     pub(crate) fn card(&mut self, card: &Card) -> Result<()> {
         let rendered = match self.output {
             Output::Name => card.name(),
@@ -365,13 +362,13 @@ impl<'a> Session<'a> {
         self.data(&rendered)
     }
 
-    /// How long ago something was; the moment itself where programs read it.
+    /// Formats a timestamp as an age, except in CSV.
     pub(crate) fn age(&self, moment: &str) -> String {
         if self.output == Output::Csv { moment.to_owned() } else { text::age(self.now_ms(), moment) }
     }
 
-    /// Prints those of a list that are wanted: for programs as the server `printed` them, for people as the `rows` of a
-    /// table. `nothing` is said where there are none.
+    /// Prints the items that match `wanted`, either from the server's JSON (`printed`) or as table `rows`. Prints the
+    /// note `nothing` if there are none.
     pub(crate) fn list<T>(
         &mut self,
         (list, printed): (&[T], &Value),
@@ -392,54 +389,53 @@ impl<'a> Session<'a> {
         self.table(&table, nothing)
     }
 
-    /// Prints data: complete lines, already harmless.
+    /// Writes complete, already sanitized lines to stdout.
     pub(crate) fn data(&mut self, lines: &str) -> Result<()> {
         self.io.stdout.write_all(lines.as_bytes())?;
         Ok(self.io.stdout.flush()?)
     }
 
-    /// A text in the colour of stdout.
+    /// Sanitizes and colors a line for stdout.
     pub(crate) fn paint(&self, tone: Tone, line: &str) -> String {
         tone.paint(&text::line(line), self.color_out)
     }
 
-    /// Tells people something that is no data.
+    /// Prints a message to stderr unless `--quiet` is set.
     pub(crate) fn note(&mut self, line: &str) {
         self.note_toned("", Tone::Plain, line);
     }
 
-    /// The same, behind a mark of some tone.
+    /// Like `note`, with a colored prefix.
     pub(crate) fn note_toned(&mut self, mark: &str, tone: Tone, line: &str) {
         if !self.quiet {
             let mark = tone.paint(mark, self.color_err && !mark.is_empty());
-            // Progress that nobody can read is no failure.
+            // Failing to print progress is not an error.
             let _ = writeln!(self.io.stderr, "{mark}{}", text::line(line));
             let _ = self.io.stderr.flush();
         }
     }
 
-    /// Writes to stderr as it is; for what draws in place.
+    /// Writes raw text to stderr, for redrawing in place.
     pub(crate) fn draw(&mut self, raw: &str) {
         let _ = self.io.stderr.write_all(raw.as_bytes());
         let _ = self.io.stderr.flush();
     }
 
-    /// Whether progress is drawn over itself.
+    /// Returns whether progress is redrawn in place.
     pub(crate) fn draws_in_place(&self) -> bool {
         self.io.stderr_is_terminal && !self.io.ci && !self.quiet
     }
 
-    /// Whether data is drawn over itself.
+    /// Returns whether stdout is redrawn in place.
     pub(crate) fn draws_data_in_place(&self) -> bool {
         self.io.stdout_is_terminal && !self.io.ci
     }
 
-    /// Whether only errors are wanted.
     pub(crate) const fn is_quiet(&self) -> bool {
         self.quiet
     }
 
-    /// Where a file is that was named on the command line.
+    /// Resolves a path from the command line.
     pub(crate) fn path(&self, file: &str) -> PathBuf {
         self.io.dir.join(file)
     }
@@ -451,57 +447,57 @@ impl<'a> Session<'a> {
         Ok(bytes)
     }
 
-    /// Stdin for a thread of its own; nobody else reads it any more.
+    /// Takes ownership of stdin, for use on another thread.
     pub(crate) fn take_stdin(&mut self) -> Box<dyn Read + Send> {
         std::mem::replace(&mut self.io.stdin, Box::new(std::io::empty()))
     }
 
-    /// Passes on to stdout what another program wrote there, as it is.
+    /// Copies another program's output to stdout unchanged.
     pub(crate) fn raw(&mut self, bytes: &[u8]) -> Result<()> {
         self.io.stdout.write_all(bytes)?;
         Ok(self.io.stdout.flush()?)
     }
 
-    /// The same to stderr.
+    /// Copies another program's output to stderr unchanged.
     pub(crate) fn raw_error(&mut self, bytes: &[u8]) -> Result<()> {
         self.io.stderr.write_all(bytes)?;
         Ok(self.io.stderr.flush()?)
     }
 
-    /// Whether a person is at stdin.
+    /// Returns whether stdin is a terminal.
     pub(crate) const fn has_person(&self) -> bool {
         self.io.stdin_is_terminal
     }
 
-    /// Asks a person whether to go on; without one, or with `--yes`, the answer is yes.
+    /// Asks for confirmation. Succeeds without asking if there is no terminal or `--yes` is set.
     pub(crate) fn confirm(&mut self, question: &str) -> Result<()> {
         if self.assume_yes || !self.can_ask() || self.has_yes(question) {
             return Ok(());
         }
-        Err(Error::new(Kind::Interrupted, "nothing was done").hint("`--yes` asks no questions"))
+        Err(Error::new(Kind::Interrupted, "cancelled; nothing was changed").hint("use `--yes` to skip the prompt"))
     }
 
-    /// Whether to go on, by `--yes` or by a person's word; without either the answer is no.
+    /// Returns whether `--yes` is set or the user confirms.
     pub(crate) fn agrees(&mut self, question: &str) -> bool {
         self.assume_yes || self.has_yes(question)
     }
 
-    /// Whether all questions are answered already.
+    /// Returns whether `--yes` is set.
     pub(crate) const fn agrees_unasked(&self) -> bool {
         self.assume_yes
     }
 
-    /// What the environment says.
+    /// Returns an environment variable unless it is blank.
     pub(crate) fn var(&self, name: &str) -> Option<String> {
         self.raw_var(name).filter(|it| !it.trim().is_empty())
     }
 
-    /// The value of an environment variable, even if it is empty.
+    /// Returns an environment variable, even if it is empty.
     pub(crate) fn raw_var(&self, name: &str) -> Option<String> {
         (self.io.var)(name)
     }
 
-    /// Whether a person says yes to what only a person can know; without one the answer is no.
+    /// Prompts the user, ignoring `--yes`. Returns false if there is no terminal.
     pub(crate) fn has_yes(&mut self, question: &str) -> bool {
         if !self.can_ask() {
             return false;
@@ -516,12 +512,12 @@ impl<'a> Session<'a> {
         self.io.stdin_is_terminal && self.io.stderr_is_terminal
     }
 
-    /// Asks before apps are removed. More than one is removed only where a person says yes, or where the command line
-    /// says `--yes` or how many there are: a script whose variable led to the wrong group removes nothing.
+    /// Confirms the removal of apps. Removing more than one requires an interactive confirmation, `--yes` or the
+    /// expected count, so a script that names the wrong group removes nothing.
     pub(crate) fn confirm_removal(&mut self, what: &str, apps: &[String], counted: Option<usize>) -> Result<()> {
         let n = apps.len();
         if let Some(counted) = counted.filter(|it| *it != n) {
-            let what = format!("{what} would remove {}, not {counted}: nothing was done", text::count(n, "app"));
+            let what = format!("{what} would remove {}, not {counted}; nothing was changed", text::count(n, "app"));
             return Err(Error::new(Kind::Locked, what).detail(some(apps)));
         }
         if counted.is_some() {
@@ -529,61 +525,60 @@ impl<'a> Session<'a> {
         }
         if n > 1 && !self.assume_yes && !self.can_ask() {
             let what =
-                format!("{what} removes {}, and there is nobody to ask: nothing was done", text::count(n, "app"));
-            let hint = format!("`--removes {n}` does it as long as there are so many, `--yes` in any case");
+                format!("{what} would remove {} and needs confirmation; nothing was changed", text::count(n, "app"));
+            let hint = format!("use `--expect-count {n}` to confirm this number, or `--yes` to confirm any number");
             return Err(Error::new(Kind::Usage, what).detail(some(apps)).hint(hint));
         }
         let question = match n {
-            0 => format!("{what}? There is no app in it."),
-            _ => format!("{what}? It removes {} with all instances: {}.", text::count(n, "app"), some(apps)),
+            0 => format!("{what}? It contains no apps."),
+            _ => format!("{what}? This removes {} and all their instances: {}.", text::count(n, "app"), some(apps)),
         };
         self.confirm(&question)
     }
 
-    /// The time in milliseconds.
+    /// Returns milliseconds since the Unix epoch.
     pub(crate) fn now_ms(&self) -> u64 {
         (self.io.now_ms)()
     }
 
-    /// What is known of the commit and the build that something is made of.
+    /// Returns the detected commit and CI build.
     pub(crate) fn provenance(&self) -> Map<String, Value> {
         origin::known(&*self.io.var, &self.io.dir)
     }
 
-    /// What git says in the folder in which this was started, if it does.
+    /// Runs git in the working directory and returns its output on success.
     pub(crate) fn git(&self, args: &[&str]) -> Option<String> {
         origin::git(&self.io.dir, args)
     }
 
-    /// How often to look at what is under way.
     pub(crate) const fn pace(&self) -> Pace {
         self.io.pace
     }
 
-    /// Tells people what the server remarked on the changes since this was called last.
+    /// Prints the server's warnings since the last call.
     pub(crate) fn tell_remarks(&mut self) {
         for it in self.remote.get().map(Remote::take_remarks).unwrap_or_default() {
             self.note_toned("warning: ", Tone::Busy, &it);
         }
     }
 
-    /// The server that is asked first.
+    /// Returns the server that is tried first.
     pub(crate) fn server(&self) -> Result<String> {
         Ok(self.remote()?.first_server().to_owned())
     }
 
-    /// Shows an address in the person's browser; false where there is none.
+    /// Opens a URL in the browser. Returns false if there is none.
     pub(crate) fn browse(&self, address: &str) -> bool {
         self.io.stdout_is_terminal && (self.io.browse)(address)
     }
 
-    /// Where the cluster is, as typed.
+    /// Returns the server URLs, comma-separated.
     pub(crate) fn servers(&self) -> String {
         self.remote().map(Remote::name).unwrap_or_default()
     }
 }
 
-/// A stream that more than one has.
+/// A writer with shared ownership.
 #[derive(Clone)]
 struct Shared(Rc<RefCell<Box<dyn Write>>>);
 
@@ -602,7 +597,7 @@ fn to_value(value: &impl Serialize) -> Result<Value> {
         .map_err(|err| Error::new(Kind::Unexpected, format!("cannot print the result as JSON: {err}")))
 }
 
-/// The first names of a list, and how many more there are.
+/// Lists the first few names and counts the rest.
 fn some(names: &[String]) -> String {
     const NAMED_MAX: usize = 5;
     let named = names[..names.len().min(NAMED_MAX)].join(", ");

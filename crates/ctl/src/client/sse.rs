@@ -1,17 +1,16 @@
-//! Server-sent events, out of the bytes of a stream.
+//! A parser for server-sent events.
 
-/// One event.
+/// A server-sent event.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Event {
-    /// Its type.
+    /// The event type.
     pub(crate) name: String,
-    /// Its place in the stream: the last id that was sent.
+    /// The last event ID in the stream so far.
     pub(crate) id: Option<String>,
-    /// What it says.
     pub(crate) data: String,
 }
 
-/// What has come of a stream and is no whole event yet.
+/// An incremental parser that buffers incomplete events.
 #[derive(Debug, Default)]
 pub(crate) struct Reader {
     bytes: Vec<u8>,
@@ -19,7 +18,7 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
-    /// Takes what has come, and returns the events that are whole now.
+    /// Consumes bytes and returns the events that they complete.
     pub(crate) fn take(&mut self, bytes: &[u8]) -> Vec<Event> {
         self.bytes.extend_from_slice(bytes);
         let mut events = Vec::new();
@@ -34,7 +33,7 @@ impl Reader {
         events
     }
 
-    /// Takes one line; an empty one ends an event, one that begins with a colon is a comment.
+    /// Parses one line. An empty line ends an event, and a leading colon marks a comment.
     fn line(&mut self, line: &str) -> Option<Event> {
         if line.is_empty() {
             let next = Event { id: self.event.id.clone(), ..Event::default() };
@@ -62,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn events_come_whole_however_they_are_cut() {
+    fn parses_events_across_chunk_boundaries() {
         let text =
             "\r\n: hello\r\nevent: a\r\nid: 1-0\r\ndata: {\"x\":\r\ndata: 1}\r\n\r\n\r\nevent: b\ndata:é\n\nevent: c\n";
         let event =
@@ -70,7 +69,7 @@ mod tests {
         for step in 1..text.len() {
             let mut reader = Reader::default();
             let events: Vec<_> = text.as_bytes().chunks(step).flat_map(|it| reader.take(it)).collect();
-            assert_eq!(events, [event("a", "{\"x\":\n1}"), event("b", "é")], "in pieces of {step}");
+            assert_eq!(events, [event("a", "{\"x\":\n1}"), event("b", "é")], "in chunks of {step}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Streams of events, read to their end; one that is followed is opened again wherever it breaks, behind what came.
+//! Reads event streams. A followed stream reconnects and resumes after the last event.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -6,24 +6,23 @@ use crate::client::sse::{Event, Reader};
 use crate::error::{Error, Kind, Result};
 use http_body_util::BodyExt;
 
-/// How a stream is read.
+/// The state of an event stream.
 #[derive(Debug, Default)]
 pub(crate) struct Stream {
-    /// Until Ctrl-C; otherwise to its end.
+    /// Keep reading until Ctrl-C instead of stopping at the end.
     pub(crate) follow: bool,
-    /// Behind the event of this id; once it was read, the last that came.
+    /// The ID of the event to resume after. Updated as events arrive.
     pub(crate) after: Option<String>,
-    /// It has been opened once.
+    /// Whether the stream has ever connected.
     opened: bool,
 }
 
 impl Stream {
-    /// One that is to be read so.
     pub(crate) fn new(follow: bool, after: Option<String>) -> Self {
         Self { follow, after, opened: false }
     }
 
-    /// Tells all events.
+    /// Calls `tell` for each event.
     pub(crate) async fn read(
         &mut self,
         session: &mut Session<'_>,
@@ -36,14 +35,14 @@ impl Stream {
                 Ok(()) if !self.follow => return Ok(()),
                 outcome => {
                     let why = outcome.err().map_or_else(|| "the stream ended".to_owned(), |err| err.what.into());
-                    session.note(&format!("{why}; it is opened again"));
+                    session.note(&format!("{why}; reconnecting"));
                     tokio::time::sleep(session.pace().look * 10).await;
                 }
             }
         }
     }
 
-    /// Whether it is worth another try: what never worked, and what a script waits for, ends.
+    /// Only a followed stream that has connected before is retried.
     fn can_go_on(&self, err: &Error) -> bool {
         self.follow && self.opened && matches!(err.kind, Kind::Unreachable | Kind::Temporary)
     }
@@ -58,7 +57,7 @@ impl Stream {
         self.opened = true;
         let mut reader = Reader::default();
         while let Some(frame) = body.frame().await {
-            let frame = frame.map_err(|err| Error::new(Kind::Unreachable, format!("the stream broke: {err}")))?;
+            let frame = frame.map_err(|err| Error::new(Kind::Unreachable, format!("the stream was interrupted: {err}")))?;
             for event in frame.data_ref().map(|it| reader.take(it)).unwrap_or_default() {
                 if event.id.is_some() {
                     self.after.clone_from(&event.id);
@@ -75,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_stream_that_is_followed_and_was_there_is_opened_again() {
+    fn reconnects_only_followed_streams_that_connected() {
         for (follow, opened, kind, expect) in [
             (true, true, Kind::Unreachable, true),
             (true, true, Kind::Temporary, true),

@@ -1,4 +1,4 @@
-//! What is to be deployed, as the command line says it: for `ekiden deploy`, and for `ekiden plan`, which saves it.
+//! Builds the deploy request for `ekiden deploy` and `ekiden plan`.
 
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
@@ -10,56 +10,53 @@ use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 use wire::v3::Plan;
 
-/// What is wanted, and how it is to be carried out.
+/// The arguments that `deploy` and `plan` share.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Order {
-    /// App files, in YAML or JSON, with short forms or in Marathon's words; `-` is stdin. Without one, the ekiden.yaml of
-    /// this directory
+    /// App files or Marathon definitions, in YAML or JSON; `-` reads stdin [default: ekiden.yaml]
     #[arg(value_name = "FILE")]
     files: Vec<String>,
     #[command(flatten)]
     pub(crate) reading: Reading,
-    /// Why, for those who look at the versions later
+    /// A comment to record in the version history
     #[arg(long, value_name = "TEXT")]
     comment: Option<String>,
-    /// The deployment has failed when it makes no progress for so long; 0 waits for ever
+    /// Fail the deployment if it makes no progress for this long; 0 disables
     #[arg(long, value_name = "TIME")]
     deadline: Option<String>,
-    /// Roll the deployment back when it has failed
+    /// Roll back if the deployment fails
     #[arg(long)]
     rollback: bool,
-    /// Look up again what the tags of the images stand for: one that was pushed anew is deployed
+    /// Resolve image tags again, and deploy those that point to a new image
     #[arg(long)]
     refresh: bool,
 }
 
-/// What the cluster is asked for.
+/// A deploy request and the files that it came from.
 #[derive(Debug, Default)]
 pub(crate) struct Wanted {
-    /// The apps, in the order of the files.
+    /// The app IDs, in file order.
     pub(crate) ids: Vec<String>,
-    /// The request's body.
     pub(crate) body: Map<String, Value>,
-    /// The files that it was read from.
     sources: Vec<Source>,
 }
 
-/// A plan as it is saved.
+/// The file format of a saved plan.
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct Saved {
-    /// Says what the file is.
+    /// Identifies the format.
     kind: String,
-    /// What was asked for.
+    /// The deploy request.
     request: Map<String, Value>,
-    /// What would come of it.
+    /// The changes that it would make.
     pub(crate) plan: Plan,
 }
 
-/// What a file with a saved plan says that it is.
+/// The `kind` of a saved plan.
 const SAVED: &str = "Plan/v1";
 
 impl Order {
-    /// Reads the files.
+    /// Reads the files and builds the request.
     pub(crate) fn read(&self, session: &mut Session<'_>) -> Result<Wanted> {
         let files = if self.files.is_empty() { vec![file::own(session)?] } else { self.files.clone() };
         let sources = files.iter().map(|it| file::apps(session, it, &self.reading)).collect::<Result<Vec<_>>>()?;
@@ -79,13 +76,13 @@ impl Order {
 }
 
 impl Wanted {
-    /// What was planned, to be done as it was planned.
+    /// Loads a saved plan.
     pub(crate) fn planned(session: &Session<'_>, file: &str) -> Result<Self> {
         let text = std::fs::read(session.path(file));
         let text = text.map_err(|err| Error::new(Kind::NotFound, format!("cannot read {file}: {err}")))?;
         let saved = serde_json::from_slice(&text).ok().filter(|it: &Saved| it.kind == SAVED);
         let Saved { request: mut body, plan, .. } = saved.ok_or_else(|| {
-            Error::new(Kind::Invalid, format!("{file} is no saved plan")).hint("`ekiden plan --out FILE` saves one")
+            Error::new(Kind::Invalid, format!("{file} is not a saved plan")).hint("create one with `ekiden plan --out FILE`")
         })?;
         let apps = body.get("apps").and_then(Value::as_array);
         let ids = apps.into_iter().flatten().filter_map(|it| Some(it["id"].as_str()?.to_owned())).collect();
@@ -93,14 +90,14 @@ impl Wanted {
         Ok(Self { ids, body, sources: Vec::new() })
     }
 
-    /// What came of it, as a file that [`Self::planned`] reads.
+    /// Saves the request and its plan for [`Self::planned`].
     pub(crate) fn save(&self, session: &Session<'_>, file: &str, plan: Plan) -> Result<()> {
         let saved = Saved { kind: SAVED.to_owned(), request: self.body.clone(), plan };
         let text = serde_json::to_string_pretty(&saved).map_err(|err| Error::new(Kind::Unexpected, err.to_string()))?;
         file::write(&session.path(file), &(text + "\n"))
     }
 
-    /// Says where in the files it stands what is refused, unless it is none of the apps.
+    /// Maps validation errors to positions in the files, if they all concern apps.
     pub(crate) fn blame(&self, err: Error) -> Error {
         if let (true, [source, ..]) = (err.violations.is_empty(), &self.sources[..]) {
             let reword = |it: &str| Fault::in_terms_of(source.text(), it).into_boxed_str();
@@ -119,7 +116,7 @@ fn distinct(sources: &[Source]) -> Result<Vec<String>> {
     for source in sources {
         for App { id, .. } in source.apps() {
             if !seen.insert(id.clone()) {
-                return Err(Error::new(Kind::Invalid, format!("{id} is there twice")).at(&source.file));
+                return Err(Error::new(Kind::Invalid, format!("{id} is defined twice")).at(&source.file));
             }
         }
     }

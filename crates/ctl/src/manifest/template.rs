@@ -1,7 +1,7 @@
-//! Folders to begin with: programs, images, app files and the recipes of CI systems, made of templates.
+//! Project templates: source code, Dockerfile, app file and CI configuration.
 //!
-//! All of it is a function of what is wanted and of what is there. A folder keeps what it was made as ([`Lock`]), so that a
-//! later release can bring what is newer beside what its people have changed.
+//! This module does no I/O. A project records the files that it was generated with ([`Lock`]), so that a later release
+//! can merge template updates with the user's changes.
 
 use clap::ValueEnum;
 use minijinja::syntax::SyntaxConfig;
@@ -9,22 +9,22 @@ use minijinja::{Environment, UndefinedBehavior, Value};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Where a folder keeps what it was made as.
+/// The lock file in a generated project.
 pub(crate) const LOCK: &str = ".ekiden-template.json";
 
-/// What a folder is for.
+/// A project template.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Template {
-    /// A web server of Node.js alone, without packages
+    /// A Node.js web server with no dependencies
     Backend,
-    /// A program that does one piece of work after another
+    /// A background worker
     Worker,
-    /// Pages, served by nginx
+    /// A static site served by nginx
     Frontend,
 }
 
-/// Whose recipe is in it.
+/// The CI system to generate a configuration for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Ci {
@@ -43,7 +43,7 @@ pub(crate) enum Ci {
     Jenkins,
 }
 
-/// What a folder is made of.
+/// The parameters of a generated project.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub(crate) struct Wish {
     pub(crate) template: Template,
@@ -52,32 +52,32 @@ pub(crate) struct Wish {
     pub(crate) ci: Ci,
 }
 
-/// What a folder was made as.
+/// The record of how a project was generated.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub(crate) struct Lock {
     #[serde(flatten)]
     pub(crate) wish: Wish,
-    /// The release that made it.
+    /// The Ekiden version that generated it.
     pub(crate) release: String,
-    /// Each file as it was then.
+    /// The original content of each file.
     pub(crate) files: BTreeMap<String, String>,
 }
 
 /// What an update does to a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Change {
-    /// It is new, or takes over what is newer.
+    /// The file is new, or merged cleanly.
     Write(String),
-    /// Both sides have changed the same lines: they are marked, as git does.
+    /// Both sides changed the same lines. Contains Git-style conflict markers.
     Conflict(String),
-    /// The template has it no more, and nobody has changed it.
+    /// The template dropped the file, and the user had not modified it.
     Remove,
-    /// The template has changed it, or has it newly, and it stays as it is: it was removed, or is somebody's own.
+    /// The template changed or added the file, but the user has removed it or has their own version.
     Keep,
 }
 
 impl Ci {
-    /// Where the system looks for its recipe, and what is in it: as in `docs/ci`.
+    /// Returns the path and content of the CI configuration.
     const fn recipe(self) -> (&'static str, &'static str) {
         match self {
             Self::Github => (".github/workflows/deploy.yml", include_str!("../../../../docs/ci/github.yml")),
@@ -90,7 +90,7 @@ impl Ci {
 }
 
 impl Template {
-    /// The files that only this one has.
+    /// Returns the files specific to this template.
     const fn files(self) -> &'static [(&'static str, &'static str)] {
         match self {
             Self::Backend => &[
@@ -111,19 +111,20 @@ impl Template {
     }
 }
 
-/// What every folder has.
+/// Files common to all templates.
 const SHARED: [(&str, &str); 3] = [
     (".dockerignore", include_str!("../../templates/dockerignore")),
     ("README.md", include_str!("../../templates/README.md")),
     ("ekiden.yaml", include_str!("../../templates/ekiden.yaml")),
 ];
 
-/// The files of a folder, by their paths in it.
+/// Renders a project's files, by relative path.
 ///
 /// # Errors
-/// What is wrong with a template.
+///
+/// Fails if a template is invalid.
 pub(crate) fn render(wish: &Wish) -> Result<BTreeMap<String, String>, minijinja::Error> {
-    // Shells, YAML and the recipes of CI systems have a meaning for braces.
+    // Braces have a meaning in shells, YAML and CI configurations.
     let mut syntax = SyntaxConfig::builder();
     syntax.block_delimiters("[%", "%]").variable_delimiters("[=", "=]").comment_delimiters("[#", "#]");
     syntax.trim_blocks(true).lstrip_blocks(true).keep_trailing_newline(true);
@@ -142,7 +143,7 @@ pub(crate) fn render(wish: &Wish) -> Result<BTreeMap<String, String>, minijinja:
     rendered.chain([Ok((recipe.to_owned(), text.to_owned()))]).collect()
 }
 
-/// What becomes of each file that a newer template has changed, or has newly, or no more.
+/// Returns the change for each file that a newer template modified, added or removed.
 pub(crate) fn update(
     made: &BTreeMap<String, String>,
     newer: &BTreeMap<String, String>,

@@ -1,4 +1,4 @@
-//! What a verb needs of the process it runs in.
+//! The process environment that commands run in.
 
 use std::fmt;
 use std::future::Future;
@@ -9,56 +9,56 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::signal::unix::{SignalKind, signal};
 
-/// What the environment says of a variable.
+/// Looks up an environment variable.
 pub type Variables = Box<dyn Fn(&str) -> Option<String>>;
 
-/// Streams, terminal, clock and interruption.
+/// The streams, terminal state, clock and signals of a process.
 pub struct Io {
-    /// Where files named `-` and answers to questions come from.
+    /// Input for prompts and for files named `-`.
     pub stdin: Box<dyn Read + Send>,
-    /// Takes data.
+    /// Receives data.
     pub stdout: Box<dyn Write>,
-    /// Takes progress, hints and errors.
+    /// Receives progress, hints and errors.
     pub stderr: Box<dyn Write>,
-    /// Whether somebody can be asked.
+    /// Whether the user can be prompted.
     pub stdin_is_terminal: bool,
-    /// Whether a person reads the data.
+    /// Whether stdout is a terminal.
     pub stdout_is_terminal: bool,
     /// Whether progress can be drawn in place.
     pub stderr_is_terminal: bool,
-    /// Whether the user wants no colour: `NO_COLOR` is set, or the terminal has none.
+    /// Whether color is disabled by `NO_COLOR` or a dumb terminal.
     pub no_color: bool,
-    /// Who runs this, where it is known: in a CI job who set that off, elsewhere who is logged in.
+    /// The user who triggered the CI job, or else the logged-in user.
     pub user: Option<String>,
-    /// Whether a CI job runs this: then progress is one line per change, also on a terminal.
+    /// Whether this is a CI job, where progress is one line per change even on a terminal.
     pub ci: bool,
-    /// Where the user is, and files that are named without a directory.
+    /// The working directory.
     pub dir: PathBuf,
-    /// Where the person's configuration is.
+    /// The user's configuration directory.
     pub config_dir: PathBuf,
-    /// Shows an address in the person's browser; false where there is none.
+    /// Opens a URL in the browser. Returns false if there is none.
     pub browse: fn(&str) -> bool,
-    /// What the environment says; CI systems tell there what is built.
+    /// Looks up an environment variable.
     pub var: Variables,
-    /// Ends when the user presses Ctrl-C, or a CI system cancels the job.
+    /// Completes when the user presses Ctrl-C or a CI system cancels the job.
     pub interrupted: Pin<Box<dyn Future<Output = ()>>>,
-    /// Milliseconds since 1970 in UTC.
+    /// Returns milliseconds since the Unix epoch.
     pub now_ms: fn() -> u64,
-    /// How often to look.
+    /// Polling intervals.
     pub pace: Pace,
 }
 
-/// How often a deployment under way is looked at and spoken of.
+/// How often a running deployment is polled and reported.
 #[derive(Clone, Copy, Debug)]
 pub struct Pace {
-    /// From one look to the next, at first; later up to six times as long.
+    /// The initial poll interval. It grows to six times this value.
     pub look: Duration,
-    /// Without a change, and where progress is not drawn in place, a line is printed so often all the same: CI
-    /// systems end jobs that are silent.
+    /// How often to print a line when nothing changes and progress is not drawn in place. CI systems kill jobs that
+    /// produce no output.
     pub heartbeat: Duration,
 }
 
-/// Variables that name who runs a program: those of CI systems first, for their jobs run as anybody.
+/// Variables that name the user. CI variables come first, because jobs run under a generic account.
 const ACTORS: [&str; 7] = [
     "GITHUB_ACTOR",
     "GITLAB_USER_LOGIN",
@@ -76,10 +76,10 @@ impl Default for Pace {
 }
 
 impl Io {
-    /// The process's own.
+    /// Returns the environment of the current process.
     pub fn of_process() -> Self {
         let set = |name| std::env::var_os(name).is_some_and(|it| !it.is_empty());
-        // What is no name here is none that anybody knows him by.
+        // Ignore values that are not valid user names.
         let name = |it: &&str| std::env::var(it).ok().filter(|it| wire::user::is_name(it));
         let interrupted = async {
             tokio::select! {
@@ -108,7 +108,7 @@ impl Io {
     }
 }
 
-/// Ends with the first signal of this kind; never where none can be caught.
+/// Completes on the first signal of this kind, or never if it cannot be caught.
 async fn first(kind: SignalKind) {
     match signal(kind) {
         Ok(mut signals) => drop(signals.recv().await),
@@ -116,7 +116,7 @@ async fn first(kind: SignalKind) {
     }
 }
 
-/// What desktops open addresses with: Linux, Linux in Windows, macOS.
+/// URL openers for Linux, WSL and macOS.
 const OPENERS: [&str; 3] = ["xdg-open", "wslview", "open"];
 
 fn browse(address: &str) -> bool {
@@ -128,7 +128,7 @@ fn browse(address: &str) -> bool {
     OPENERS.iter().any(open)
 }
 
-/// By the XDG base directory specification.
+/// Follows the XDG base directory specification.
 fn config_dir() -> PathBuf {
     let dir = |name| std::env::var_os(name).map(PathBuf::from).filter(|it| it.is_absolute());
     dir("XDG_CONFIG_HOME").or_else(|| Some(dir("HOME")?.join(".config"))).unwrap_or_default()

@@ -1,26 +1,26 @@
-//! Tables: columns as wide as their widest cell, two spaces apart, numbers to the right.
+//! Table and detail output. Columns fit their widest cell, and numbers are right-aligned.
 
 use crate::output::csv;
 use crate::text;
 
-/// How a cell looks where colour is wanted. The word in the cell says the same without.
+/// The color of a cell. The text must convey the same meaning without it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Tone {
-    /// As the rest.
+    /// No color.
     #[default]
     Plain,
-    /// All is well.
+    /// Healthy or successful.
     Good,
-    /// On its way, or waiting.
+    /// In progress or waiting.
     Busy,
-    /// Something is wrong.
+    /// Failed.
     Bad,
-    /// Of less interest.
+    /// Less important.
     Muted,
 }
 
 impl Tone {
-    /// A text between the escape sequences of this tone; never escapes where there is nothing to colour.
+    /// Wraps text in this tone's escape sequences if `color` is set.
     pub(crate) fn paint(self, text: &str, color: bool) -> String {
         let code = match self {
             Self::Good => "32",
@@ -33,7 +33,7 @@ impl Tone {
     }
 }
 
-/// One field of a table, free of control characters.
+/// A table cell, free of control characters.
 #[derive(Clone, Debug)]
 pub(crate) struct Cell {
     text: String,
@@ -42,12 +42,12 @@ pub(crate) struct Cell {
 }
 
 impl Cell {
-    /// A text with a tone.
+    /// Creates a colored cell.
     pub(crate) fn toned(text: impl AsRef<str>, tone: Tone) -> Self {
         Self { text: text::line(text.as_ref()).into_owned(), tone, right: false }
     }
 
-    /// A number: stands at the right of its column.
+    /// Creates a right-aligned cell.
     pub(crate) fn right(text: impl AsRef<str>) -> Self {
         Self { right: true, ..Self::toned(text, Tone::Plain) }
     }
@@ -59,7 +59,7 @@ impl<T: AsRef<str>> From<T> for Cell {
     }
 }
 
-/// Rows under a heading.
+/// A table with a header row.
 #[derive(Clone, Debug)]
 pub(crate) struct Table {
     heading: Vec<&'static str>,
@@ -67,28 +67,26 @@ pub(crate) struct Table {
 }
 
 impl Table {
-    /// A table without rows.
     pub(crate) fn new(heading: &[&'static str]) -> Self {
         Self { heading: heading.to_vec(), rows: Vec::new() }
     }
 
-    /// Adds a row of as many cells as the heading has.
+    /// Adds a row, which must have one cell per column.
     pub(crate) fn row(&mut self, cells: Vec<Cell>) {
-        debug_assert_eq!(cells.len(), self.heading.len(), "a cell for each column");
+        debug_assert_eq!(cells.len(), self.heading.len(), "one cell per column");
         self.rows.push(cells);
     }
 
-    /// Whether it has no row.
     pub(crate) fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }
 
-    /// What each row is about: its first cell.
+    /// Returns the first cell of each row, one per line.
     pub(crate) fn names(&self) -> String {
         self.rows.iter().filter_map(|it| it.first()).map(|it| it.text.clone() + "\n").collect()
     }
 
-    /// The table for programs that calculate.
+    /// Formats the table as CSV.
     pub(crate) fn csv(&self, with_heading: bool) -> String {
         let heading: Vec<String> = self.heading.iter().map(|it| column(it)).collect();
         let heading = if with_heading { csv(heading.iter().map(String::as_str)) } else { String::new() };
@@ -96,7 +94,7 @@ impl Table {
         heading + &rows.collect::<String>()
     }
 
-    /// The table as lines.
+    /// Formats the table as aligned text.
     pub(crate) fn render(&self, with_heading: bool, color: bool) -> String {
         let right = |n: usize| self.rows.first().is_some_and(|row| row[n].right);
         let heading = || self.heading.iter().enumerate().map(|(n, it)| Cell { right: right(n), ..Cell::from(it) });
@@ -108,12 +106,12 @@ impl Table {
     }
 }
 
-/// A column's name for programs; the last one of some tables has none for people.
+/// Returns a column's CSV name. The last column of some tables has no header.
 fn column(heading: &str) -> String {
     if heading.is_empty() { "note".to_owned() } else { heading.to_lowercase().replace(' ', "_") }
 }
 
-/// What is to be said of one thing: a line with its name, and below it a field a line.
+/// The details of one object: a title line, then one field per line.
 #[derive(Clone, Debug)]
 pub(crate) struct Card {
     head: Vec<Cell>,
@@ -121,20 +119,20 @@ pub(crate) struct Card {
 }
 
 impl Card {
-    /// A card of a thing of this name; `head` is what people see beside it.
+    /// Creates a card. `head` follows the name on the title line.
     pub(crate) fn new(name: impl AsRef<str>, head: Vec<Cell>) -> Self {
         let head = std::iter::once(Cell::from(name)).chain(head).collect();
         Self { head, fields: Vec::new() }
     }
 
-    /// Adds a field; there may be several of one name.
+    /// Adds a field. Names may repeat.
     pub(crate) fn field(&mut self, name: &'static str, value: impl Into<String>) {
         self.fields.push((name, value.into()));
     }
 
-    /// The card as lines.
+    /// Formats the card as text.
     pub(crate) fn render(&self, color: bool) -> String {
-        /// All cards stand alike, as long as no name is longer.
+        /// The minimum label width, so that most cards align the same way.
         const NAME_MIN: usize = 12;
         let head: Vec<String> =
             self.head.iter().filter(|it| !it.text.is_empty()).map(|it| it.tone.paint(&it.text, color)).collect();
@@ -143,12 +141,12 @@ impl Card {
         format!("{}\n{}", head.join("  "), fields.collect::<String>())
     }
 
-    /// The name alone.
+    /// Returns only the name.
     pub(crate) fn name(&self) -> String {
         format!("{}\n", self.head[0].text)
     }
 
-    /// The card as a table of one row. Fields of one name are one value.
+    /// Formats the card as one CSV row, joining repeated fields.
     pub(crate) fn csv(&self, with_heading: bool) -> String {
         let mut columns = vec![("name".to_owned(), self.head[0].text.clone())];
         for (name, value) in &self.fields {
@@ -180,7 +178,7 @@ fn line(row: &[Cell], widths: &[usize], color: bool) -> String {
     line + "\n"
 }
 
-/// Columns of a text; every character counts as one.
+/// Counts each character as one column.
 fn width(text: &str) -> usize {
     text.chars().count()
 }
@@ -209,13 +207,13 @@ ID           N  STATE      NOTE
     }
 
     #[test]
-    fn without_heading_there_are_only_rows() {
+    fn omits_header() {
         assert_eq!(table().render(false, false).lines().count(), 2);
         assert_eq!(Table::new(&["ID"]).render(false, false), "");
     }
 
     #[test]
-    fn colour_does_not_change_the_layout() {
+    fn color_does_not_change_layout() {
         let plain = table().render(true, true).replace("\x1b[32m", "").replace("\x1b[0m", "");
         assert_eq!(plain, table().render(true, false));
     }

@@ -1,17 +1,17 @@
-//! The terminal of this process, while another program has it.
+//! Terminal control for interactive sessions.
 
 use rustix::termios::{OptionalActions, Termios, tcgetattr, tcgetwinsize, tcsetattr};
 use std::io;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use wire::v3::TerminalSize;
 
-/// A terminal that passes every key on, also Ctrl-C, and echoes none; as it was when this is dropped.
+/// Puts the terminal in raw mode, which passes on every key including Ctrl-C and echoes nothing. Restores it on drop.
 pub(crate) struct Raw {
     before: Termios,
 }
 
 impl Raw {
-    /// Nothing where stdin is no terminal.
+    /// Returns `None` if stdin is not a terminal.
     pub(crate) fn begin() -> Option<Self> {
         let before = tcgetattr(io::stdin()).ok()?;
         let mut raw = before.clone();
@@ -27,22 +27,22 @@ impl Drop for Raw {
     }
 }
 
-/// How much it shows; nothing where stdout is none.
+/// Returns the terminal size, or `None` if stdout is not a terminal.
 pub(crate) fn size() -> Option<TerminalSize> {
     let size = tcgetwinsize(io::stdout()).ok().filter(|it| it.ws_col > 0 && it.ws_row > 0)?;
     Some(TerminalSize { width: size.ws_col, height: size.ws_row })
 }
 
-/// Says when its size changes.
+/// Watches for terminal resizes.
 pub(crate) struct Resized(Option<Signal>);
 
-/// Of this process's terminal, if it is of interest.
+/// Returns a resize watcher, which never fires unless `is_wanted`.
 pub(crate) fn resized(is_wanted: bool) -> Resized {
     Resized(if is_wanted { signal(SignalKind::window_change()).ok() } else { None })
 }
 
 impl Resized {
-    /// The next size.
+    /// Waits for a resize and returns the new size.
     pub(crate) async fn next(&mut self) -> TerminalSize {
         loop {
             match &mut self.0 {

@@ -1,4 +1,4 @@
-//! Text files that users write: limits, encodings and characters that only look like spaces.
+//! Reads user-written text files: size limits, encodings and lookalike spaces.
 
 use std::io::{self, Read};
 
@@ -11,17 +11,17 @@ pub(crate) const MAX_DEPTH: usize = 64;
 /// Maximum number of keys and values in a file after aliases are expanded.
 pub(crate) const MAX_VALUES: usize = 500_000;
 
-/// The error for input that exceeds [`MAX_DEPTH`].
+/// Returns the error for input that exceeds [`MAX_DEPTH`].
 pub(crate) fn too_deep(what: &str) -> String {
     format!("{what} are nested deeper than the limit of {MAX_DEPTH} levels")
 }
 
-/// The error for a file that exceeds [`MAX_VALUES`].
+/// Returns the error for a file that exceeds [`MAX_VALUES`].
 pub(crate) fn too_many_values() -> String {
     format!("the file expands to more than the limit of {MAX_VALUES} keys and values")
 }
 
-/// The error for a file whose expanded text exceeds [`MAX_BYTES`].
+/// Returns the error for a file whose expanded text exceeds [`MAX_BYTES`].
 pub(crate) fn too_much_text() -> String {
     format!("the file expands to more than the limit of {} MiB of text", MAX_BYTES >> 20)
 }

@@ -1,4 +1,4 @@
-//! What all verbs that change apps share: sending the change, and following its deployment.
+//! Shared code for commands that change apps: sends the change and follows its deployment.
 
 use super::inspect::status;
 use crate::client::remote::Request;
@@ -16,19 +16,19 @@ use wire::v3::{Deployment, Provenance};
 /// A change that the cluster has accepted.
 #[derive(Clone, Debug)]
 pub(crate) struct Accepted {
-    /// The app, pod or group, with its leading slash.
+    /// The ID of the app, pod or group.
     pub(crate) app: String,
-    /// The deployment that carries it out.
+    /// The deployment that applies the change.
     pub(crate) deployment: String,
-    /// The version that the app moves to.
+    /// The app's target version.
     pub(crate) version: String,
-    /// What was done, for people; [`UNCHANGED`] where there was nothing to do.
+    /// The action, for output. [`UNCHANGED`] if there was nothing to do.
     pub(crate) did: &'static str,
 }
 
-/// The app was already as wanted.
+/// The app already had the desired definition.
 pub(crate) const UNCHANGED: &str = "unchanged";
-/// It is wanted like this already, and not yet like this.
+/// A running deployment is already applying the desired definition. This is a value in the JSON output.
 const UNDER_WAY: &str = "under way already";
 
 impl Accepted {
@@ -36,7 +36,7 @@ impl Accepted {
         Self { app, deployment: result.deployment_id, version: result.version, did }
     }
 
-    /// An app that was already as wanted. Where a deployment is still making it so, that is the one to wait for.
+    /// Records an app that already had the desired definition, and any deployment that is still applying it.
     pub(crate) fn unchanged(app: String, result: DeploymentResult, under_way: Option<&str>) -> Self {
         match under_way {
             Some(id) => Self { deployment: id.to_owned(), ..Self::new(app, result, UNDER_WAY) },
@@ -49,7 +49,7 @@ impl Accepted {
     }
 }
 
-/// Changes some fields of an app that is there.
+/// Updates some fields of an existing app.
 pub(crate) async fn put(
     session: &Session<'_>,
     id: &str,
@@ -68,7 +68,7 @@ pub(crate) async fn put(
     Ok(Accepted::new(app.id, result, did))
 }
 
-/// The result of a change to a group, which the server accepts even if it affects no app.
+/// Returns the result of a group change, which the server accepts even if it affects no app.
 pub(crate) async fn of_group(
     session: &Session<'_>,
     id: String,
@@ -80,7 +80,7 @@ pub(crate) async fn of_group(
     Accepted::new(id, result, if is_empty { UNCHANGED } else { did })
 }
 
-/// Says what was accepted and, where that is wanted, waits for its end.
+/// Reports the accepted changes and waits for them if requested.
 pub(crate) async fn finish(session: &mut Session<'_>, accepted: Vec<Accepted>, wait: &Wait) -> Result<()> {
     session.tell_remarks();
     for it in &accepted {
@@ -109,7 +109,7 @@ pub(crate) async fn finish(session: &mut Session<'_>, accepted: Vec<Accepted>, w
         session.data(&format!("{}\n", text::line(id)))?;
     }
     if let Some(id) = ids.first() {
-        session.note(&format!("`ekiden deployment watch {id}` follows it"));
+        session.note(&format!("follow it with `ekiden deployment watch {id}`"));
     }
     Ok(())
 }
@@ -132,7 +132,7 @@ async fn check_unchanged(session: &mut Session<'_>, id: &str, wait: &Wait) -> Re
     Ok(())
 }
 
-/// Ends a change that no deployment carries out: programs are told the result in one word.
+/// Finishes a change that has no deployment. Machine-readable output gets `result`.
 pub(crate) fn done(session: &mut Session<'_>, result: &str) -> Result<()> {
     if session.is_json() {
         return session.json(&result_json(result, 0, None, &[], |_| UNCHANGED));
@@ -140,7 +140,7 @@ pub(crate) fn done(session: &mut Session<'_>, result: &str) -> Result<()> {
     Ok(())
 }
 
-/// Says how the deployments ended; the first that did not end well decides the exit code.
+/// Reports the deployments' outcomes. The first failure determines the exit code.
 pub(crate) fn conclude(session: &mut Session<'_>, accepted: &[Accepted], ends: &[End], wait: &Wait) -> Result<()> {
     let is_unchanged = |app: &str| accepted.iter().any(|it| it.app == app && it.is_unchanged());
     for end in ends.iter().filter(|it| it.verdict == Verdict::Succeeded) {
@@ -189,7 +189,7 @@ fn result_json(
             "deploymentId": it.deployment,
             "result": if it.is_unchanged() { UNCHANGED } else { of(it) },
         });
-        // A pod's removal is told without a version, and what was not asked for has no deployment.
+        // A pod's removal has no version, and a change that was not sent has no deployment.
         if let Some(fields) = change.as_object_mut() {
             fields.retain(|_, it| it != "");
         }
@@ -203,34 +203,34 @@ fn result_json(
     json
 }
 
-/// Why a deployment did not end well.
+/// Returns the error for a deployment that did not succeed.
 pub(crate) fn failure(end: &End, wait: &Wait) -> Error {
     let apps: Vec<_> = end.apps.iter().map(|it| it.0.as_str()).collect();
     let app = if apps.is_empty() { format!("deployment {}", end.deployment) } else { apps.join(", ") };
     let id = &end.deployment;
     let err = match &end.verdict {
-        // Never asked for.
+        // Callers never pass this.
         Verdict::Succeeded => Error::new(Kind::Unexpected, format!("{app} is done")),
         Verdict::TimedOut => {
             let waited = text::duration(wait.timeout);
-            Error::new(Kind::TimedOut, format!("{app} is not done after {waited}; the deployment goes on"))
+            Error::new(Kind::TimedOut, format!("{app} is not done after {waited}; the deployment continues"))
         }
         Verdict::CannotPlace => {
-            let what = format!("{app}: no node takes what is wanted; the deployment goes on and waits for room");
+            let what = format!("{app}: no node can run the instances; the deployment continues and waits for capacity");
             Error::new(Kind::CannotPlace, what)
         }
         Verdict::InstanceFailed => {
-            Error::new(Kind::Failed, format!("{app}: an instance failed; the deployment goes on and tries again"))
+            Error::new(Kind::Failed, format!("{app}: an instance failed; the deployment continues and retries"))
         }
         Verdict::Failed => Error::new(Kind::Failed, format!("{app}: the deployment failed")),
         Verdict::RolledBack(by) => {
             Error::new(Kind::RolledBack, format!("{app}: the deployment was rolled back")).detail(by_line(by.as_ref()))
         }
         Verdict::Superseded(by) => {
-            Error::new(Kind::Overtaken, format!("{app}: a newer deployment took over")).detail(by_line(by.as_ref()))
+            Error::new(Kind::Overtaken, format!("{app}: superseded by a newer deployment")).detail(by_line(by.as_ref()))
         }
         Verdict::Cancelled => Error::new(Kind::Overtaken, format!("{app}: the deployment was cancelled"))
-            .detail("what it had done by then stays"),
+            .detail("changes that it already made are kept"),
     };
     let why = end.reasons.iter().map(|it| format!("why: {it}"));
     let evidence = end.evidence.iter().flat_map(evidence_lines);
@@ -238,11 +238,11 @@ pub(crate) fn failure(end: &End, wait: &Wait) -> Error {
         return why.chain(evidence).fold(err, Error::detail);
     }
     let last = end.apps.iter().map(|(app, count)| format!("last seen: {app} {count}"));
-    let hint = format!("`ekiden deployment watch {id}` follows it, `ekiden deployment rollback {id}` takes it back");
+    let hint = format!("follow it with `ekiden deployment watch {id}`, or roll it back with `ekiden deployment rollback {id}`");
     last.chain(why).chain(evidence).fold(err, Error::detail).hint(hint)
 }
 
-/// Who asked for something, and what it was made of.
+/// Formats a change's author, comment, commit and build.
 pub(crate) fn provenance_lines(it: &Provenance) -> Vec<String> {
     let line = |name: &str, facts: &[&Option<String>]| {
         let known: Vec<&str> = facts.iter().filter_map(|it| it.as_deref()).collect();

@@ -1,4 +1,4 @@
-//! WebSockets to the cluster: over the same connections, certificates and choice of a server as everything else.
+//! WebSocket connections, with the same TLS settings and failover as other requests.
 
 use super::{ANSWER_TIMEOUT, Attempt, MAX_ANSWER_BYTES, Remote, Request, refusal};
 use crate::error::{Error, Kind, Result};
@@ -13,17 +13,17 @@ use tokio_tungstenite::tungstenite::handshake::client::generate_key;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::Role;
 
-/// A conversation with a server.
+/// A WebSocket connection to a server.
 pub(crate) type Socket = WebSocketStream<TokioIo<Upgraded>>;
 
 impl Remote {
-    /// Opens a WebSocket at the first server that has one.
+    /// Opens a WebSocket on the first available server.
     pub(crate) async fn socket(&self, request: &Request) -> Result<Socket> {
         self.first(1, async |server| self.socket_of(server, request).await).await
     }
 
     async fn socket_of(&self, server: &str, request: &Request) -> Result<Socket, Attempt> {
-        let place = format!("{} of {server}", request.line());
+        let place = format!("{} on {server}", request.line());
         let failed = |err: Error| Attempt::Final(err.at(&*place));
         let mut built = self.build(server, request).map_err(failed)?;
         let key = generate_key();
@@ -39,14 +39,14 @@ impl Remote {
         }
         let answer = match tokio::time::timeout(ANSWER_TIMEOUT, self.client.request(built)).await {
             Ok(answer) => answer.map_err(|err| self.broken(&err, request).at(&place))?,
-            Err(_) => return Err(self.cut("no answer for 60 s", request).at(&place)),
+            Err(_) => return Err(self.cut("timed out after 60 s", request).at(&place)),
         };
         if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
             return Err(refused(answer).await.at(&place));
         }
         let accept = answer.headers().get(header::SEC_WEBSOCKET_ACCEPT).map(HeaderValue::as_bytes);
         if accept != Some(derive_accept_key(key.as_bytes()).as_bytes()) {
-            return Err(failed(Error::new(Kind::Unexpected, "the server speaks no WebSocket")));
+            return Err(failed(Error::new(Kind::Unexpected, "the server did not complete the WebSocket handshake")));
         }
         let upgraded =
             hyper::upgrade::on(answer).await.map_err(|err| self.cut(&err.to_string(), request).at(&place))?;
@@ -54,7 +54,7 @@ impl Remote {
     }
 }
 
-/// What an answer that is none of what was asked for means for the other servers.
+/// Classifies an error response as retryable or final.
 pub(super) async fn refused(answer: Response<Incoming>) -> Attempt {
     let (head, body) = answer.into_parts();
     let body = Limited::new(body, MAX_ANSWER_BYTES).collect().await;

@@ -1,4 +1,4 @@
-//! `ekiden breaker`: the guard against giving up most nodes at once.
+//! `ekiden breaker`: the node-loss circuit breaker.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -9,25 +9,25 @@ use crate::verbs::change;
 use clap::{Args, Subcommand};
 use wire::v3;
 
-/// What is to be done with the guard.
+/// The subcommands of `ekiden breaker`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Breaker {
-    /// Say whether silent nodes are given up, and which are not
+    /// Show the breaker's state and the unresponsive nodes
     Show(Show),
-    /// Say that silent nodes are lost indeed: what ran there is replaced
+    /// Mark unresponsive nodes lost and replace their instances
     Force(Force),
 }
 
-/// Say whether silent nodes are given up. While more than half of four or more are silent at once none is: it may be the leader
-/// who is cut off from them.
+/// Show the breaker's state. It opens when more than half of at least four nodes are unresponsive. No node is then
+/// marked lost, because the leader may be the one that is cut off.
 #[derive(Clone, Debug, Args)]
 pub struct Show {}
 
-/// Give up silent nodes that the breaker holds, once; it stays for others. Their instances are replaced elsewhere, and those
-/// that run there all the same end when their node is back and others serve.
+/// Mark unresponsive nodes lost although the breaker is open. It still applies to other nodes. Their instances are
+/// replaced elsewhere; any that are still running are stopped once their node returns and the replacements are healthy.
 #[derive(Clone, Debug, Args)]
 pub struct Force {
-    /// Their names; all that are silent where none is named
+    /// The nodes to mark lost [default: all unresponsive nodes]
     #[arg(value_name = "NODE", value_parser = text::id)]
     node: Vec<String>,
 }
@@ -48,9 +48,9 @@ impl Breaker {
             Self::Force(force) => return force.run(session, &it).await,
         }
         if it.open {
-            session.note("   the network is broken: mend it, and they are back within seconds; nothing was touched");
-            session.note("   the leader alone is cut off: `ekiden leader abdicate`");
-            session.note("   they are lost indeed: `ekiden breaker force` replaces what ran there");
+            session.note("   if the network is down: fix it; nothing has been changed, and the nodes return within seconds");
+            session.note("   if only the leader is cut off: run `ekiden leader step-down`");
+            session.note("   if the nodes are lost: run `ekiden breaker force` to replace their instances");
         }
         Ok(())
     }
@@ -60,13 +60,13 @@ impl Force {
     async fn run(&self, session: &mut Session<'_>, it: &v3::Breaker) -> Result<()> {
         tell(session, it);
         let meant = if self.node.is_empty() { &it.silent } else { &self.node };
-        session.confirm(&format!("Give up {}, and replace what ran there?", meant.join(", ")))?;
+        session.confirm(&format!("Mark {} as lost and replace their instances?", meant.join(", ")))?;
         let request = self.node.iter().fold(Request::post("/v3/breaker/force", ""), |it, node| it.with("node", node));
         let (given_up, _) = session.ask::<v3::GivenUp>(request).await?;
-        session.note(&format!("given up: {}", given_up.nodes.join(", ")));
+        session.note(&format!("marked lost: {}", given_up.nodes.join(", ")));
         let skipped: Vec<_> = self.node.iter().filter(|it| !given_up.nodes.contains(it)).cloned().collect();
         if !skipped.is_empty() {
-            return Err(not_marked_lost(&skipped, "the breaker holds only unresponsive nodes"));
+            return Err(not_marked_lost(&skipped, "the breaker applies only to unresponsive nodes"));
         }
         change::done(session, "given up")
     }
@@ -79,13 +79,13 @@ fn not_marked_lost(nodes: &[String], why: &str) -> Error {
 
 fn tell(session: &mut Session<'_>, it: &v3::Breaker) {
     let Some(since) = &it.since else {
-        return session.note_toned("✓ ", Tone::Good, "the breaker is closed: silent nodes are given up by themselves");
+        return session.note_toned("✓ ", Tone::Good, "the breaker is closed: unresponsive nodes are marked lost automatically");
     };
     let n = text::count(it.n_instances as usize, "instance");
     let (silent, all) = (it.silent.len(), it.n_nodes);
     let what = format!(
-        "the breaker is open: {silent} of {all} nodes are silent since {since}, and nothing replaces the {n} there"
+        "the breaker is open: {silent} of {all} nodes have been unresponsive since {since}; not replacing their {n}"
     );
     session.note_toned("! ", Tone::Bad, &what);
-    session.note(&format!("   silent: {}", it.silent.join(", ")));
+    session.note(&format!("   unresponsive: {}", it.silent.join(", ")));
 }

@@ -1,4 +1,4 @@
-//! `ekiden app`: everything about apps.
+//! `ekiden app`.
 
 mod add;
 mod kill;
@@ -21,27 +21,27 @@ use clap::Subcommand;
 use serde_json::Value;
 use wire::v2::AppInfo;
 
-/// What is to be done with apps.
+/// The subcommands of `ekiden app`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum App {
     /// List apps
     #[command(alias = "ls")]
     List(list::List),
-    /// Show one app, its instances and its last failure
+    /// Show an app, its instances and its last failure
     #[command(alias = "get")]
     Show(show::Show),
     /// Create an app from a file
     #[command(alias = "create")]
     Add(add::Add),
-    /// Change an app by key=value, or from a file
+    /// Update an app with key=value pairs or from a file
     Update(update::Update),
     /// Set the number of instances
     Scale(scale::Scale),
-    /// Replace all instances by new ones of the same version
+    /// Replace all instances with new ones of the same version
     Restart(restart::Restart),
-    /// Go back to a version from before, and pin the app there
+    /// Roll an app back to an earlier version and pin it there
     Rollback(rollback::Rollback),
-    /// Kill instances; others take their places
+    /// Kill an app's instances so that they are replaced
     Kill(kill::Kill),
     /// Remove an app and all its instances
     #[command(aliases = ["delete", "rm", "destroy"])]
@@ -51,15 +51,15 @@ pub enum App {
     Versions(versions::Versions),
     /// Start a stopped app
     Start(start::Start),
-    /// Scale to no instances
+    /// Scale an app to zero instances
     #[command(alias = "suspend")]
     Stop(stop::Stop),
-    /// As in `dcos marathon app version list`
+    /// Manage versions, as in `dcos marathon app version`
     #[command(subcommand, hide = true)]
     Version(Version),
 }
 
-/// The versions of an app, in the words of the DC/OS CLI.
+/// The DC/OS CLI's spelling of `app versions`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Version {
     /// List the versions of an app
@@ -87,12 +87,12 @@ impl App {
 
 pub(crate) use update::assigned;
 
-/// The path of an app's resource, from its id as typed.
+/// Returns the API path of an app.
 pub(crate) fn path(id: &str) -> String {
     format!("/v2/apps{}", text::app_id(id))
 }
 
-/// An app as it is now, and as it was printed.
+/// Fetches an app, both parsed and as raw JSON.
 pub(crate) async fn fetch(session: &Session<'_>, id: &str) -> Result<(AppInfo, Value)> {
     let (single, mut value) = session.ask::<wire::v2::AppSingle>(Request::get(path(id))).await?;
     Ok((single.app, value["app"].take()))

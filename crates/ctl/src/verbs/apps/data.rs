@@ -1,4 +1,4 @@
-//! `ekiden data`: what apps keep on their nodes, taken, kept, and given to others.
+//! `ekiden data`: snapshots of app data.
 
 mod import;
 mod list;
@@ -9,12 +9,12 @@ use crate::client::session::Session;
 use crate::error::Result;
 use clap::Subcommand;
 
-/// What is to be done with data.
+/// The subcommands of `ekiden data`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Data {
     /// Take a snapshot of an app's data
     Snapshot(snapshot::Snapshot),
-    /// List snapshots, the newest first
+    /// List data snapshots, newest first
     #[command(alias = "ls")]
     List(list::List),
     /// Replace an app's data with a snapshot
@@ -25,7 +25,7 @@ pub enum Data {
     Clear(import::Clear),
     /// Cancel a running import and return the app to its previous data
     Cancel(import::Cancel),
-    /// Remove a snapshot
+    /// Remove a data snapshot
     Rm(rm::Rm),
 }
 

@@ -1,4 +1,4 @@
-//! `ekiden delay`: launches that wait after failures.
+//! `ekiden delay`: the launch backoff after failures.
 
 mod reset;
 
@@ -6,10 +6,10 @@ use crate::client::session::Session;
 use crate::error::Result;
 use clap::Subcommand;
 
-/// What is to be done with delays.
+/// The subcommands of `ekiden delay`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Delay {
-    /// Try the launches of an app or a pod at once, however often they failed
+    /// Reset the backoff of an app or pod and retry its launches now
     Reset(reset::Reset),
 }
 

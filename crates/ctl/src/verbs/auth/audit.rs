@@ -8,27 +8,27 @@ use crate::text;
 use clap::Args;
 use wire::v3;
 
-/// Who changed something, or was not let, as all servers have written it down.
+/// Show the audit log of all servers: changes and denied requests.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Audit {
-    /// Only what this user did
+    /// Show only this user's requests
     #[arg(long, value_name = "NAME", value_parser = text::user)]
     user: Option<String>,
-    /// Only what was refused because of who asked
+    /// Show only denied requests
     #[arg(long)]
     denied: bool,
-    /// Only what happened then or later: 10m, 2h, or 2026-11-28T12:00:00Z
+    /// Show only entries since this time: 10m, 2h or 2026-11-28T12:00:00Z
     #[arg(long, value_name = "TIME")]
     since: Option<String>,
-    /// Only the last so many
+    /// Show only the last N entries
     #[arg(short = 'n', long, value_name = "N", default_value = "100")]
     tail: u32,
 }
 
-const AFTER_HELP: &str = "\
-Servers keep it for months, in the folder `history` of their data directories: a line of JSON each, which ends with a sum \
-of all before it. Whoever must trust it more than the servers' disks has the lines shipped as they come.";
+const AFTER_HELP: &str = "Servers keep the audit log for months, in the `history` directory under their data directory. Each entry is \
+         a JSON line that ends with a hash of all earlier entries. If you cannot trust the servers' disks, ship the \
+         lines to another system as they are written.";
 
 impl Audit {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -40,8 +40,8 @@ impl Audit {
         for problem in &audit.problems {
             session.note(problem);
         }
-        let rows = (&["TIME", "USER", "FROM", "REQUEST", "ANSWER", "SERVER"][..], row);
-        session.list((&audit.entries, &value["entries"]), |_| true, rows, "Nobody has changed anything.")
+        let rows = (&["TIME", "USER", "FROM", "REQUEST", "STATUS", "SERVER"][..], row);
+        session.list((&audit.entries, &value["entries"]), |_| true, rows, "No audit entries.")
     }
 }
 

@@ -1,4 +1,4 @@
-//! `ekiden context`: clusters by name.
+//! `ekiden context`: named clusters.
 
 mod add;
 mod list;
@@ -9,17 +9,17 @@ use crate::client::session::Session;
 use crate::error::Result;
 use clap::Subcommand;
 
-/// What is to be done with contexts.
+/// The subcommands of `ekiden context`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Context {
-    /// List the clusters that you know by name
+    /// List contexts
     #[command(alias = "ls")]
     List(list::List),
-    /// Talk to this one from now on
+    /// Set the current context
     Use(r#use::Use),
-    /// Remember a cluster by a name
+    /// Add a context for a cluster
     Add(add::Add),
-    /// Forget a name
+    /// Remove a context
     #[command(aliases = ["delete", "rm"])]
     Remove(remove::Remove),
 }

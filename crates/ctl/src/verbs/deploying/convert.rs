@@ -7,33 +7,32 @@ use crate::manifest::file::{self, Reading};
 use clap::{Args, ValueEnum};
 use serde_json::{Map, Value, json};
 
-/// Print the apps of a file in the other form: in short forms, or as Marathon's definitions.
+/// Convert between app files and Marathon definitions.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Convert {
-    /// Apps, in YAML or JSON, in any form; `-`, the default, is stdin
+    /// An app file or Marathon definitions, in YAML or JSON; `-` reads stdin
     #[arg(default_value = "-")]
     file: String,
-    /// In which form they are printed
+    /// The format to convert to
     #[arg(long, value_enum, default_value_t)]
     to: Form,
     #[command(flatten)]
     reading: Reading,
 }
 
-/// How apps are written.
+/// The target format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 enum Form {
-    /// An ekiden.yaml, with short forms where there are any
+    /// An ekiden.yaml, with short forms where possible
     #[default]
     Native,
-    /// JSON as Marathon's API reads it
+    /// JSON for Marathon's API
     Marathon,
 }
 
-const AFTER_HELP: &str = "\
-Nothing is lost: what is printed means the same to a cluster. Defaults that a definition says out loud, as what `ekiden \
-app show -o json` prints does, are left out. Of `environments` the one that --env names is printed.";
+const AFTER_HELP: &str = "The output is equivalent to the input. Fields that have their default value, as in the output of `ekiden \
+         app show -o json`, are omitted. If the file has `environments`, only the one that --env selects is applied.";
 
 impl Convert {
     pub(crate) fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -58,7 +57,7 @@ impl Convert {
     }
 }
 
-/// An app file of these apps, said in short forms; where all are in one group, that is its project.
+/// Builds an app file from shortened apps. If they share a group, it becomes the project.
 pub(crate) fn native(apps: Vec<(String, Map<String, Value>)>) -> Value {
     let group = |id: &str| id.rsplit_once('/').map(|it| it.0.to_owned()).unwrap_or_default();
     let first = apps.first().map(|it| group(&it.0)).unwrap_or_default();

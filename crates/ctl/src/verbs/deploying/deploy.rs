@@ -13,31 +13,29 @@ use std::hash::{BuildHasher, RandomState};
 use wire::v2::{AppSingle, DeploymentResult};
 use wire::v3::Deployed;
 
-/// Make apps as their files say: create them, update them, or leave them as they are.
+/// Create or update apps from app files.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Deploy {
     #[command(flatten)]
     order: Order,
-    /// Do what `ekiden plan --out FILE` has saved, exactly, or nothing
+    /// Apply exactly the plan saved by `ekiden plan --out FILE`, or fail if it is stale
     #[arg(long, value_name = "FILE", conflicts_with_all = ["files", "env", "images", "comment", "deadline", "rollback", "refresh"])]
     plan: Option<String>,
-    /// Take over from deployments under way
+    /// Override running deployments
     #[arg(long)]
     force: bool,
-    /// A name for this change: it is carried out once, also when this is called again within 24 hours
+    /// Apply the change only once, even if the command is repeated with this key within 24 hours
     #[arg(long, value_name = "KEY")]
     idempotency_key: Option<String>,
     #[command(flatten)]
     wait: Wait,
 }
 
-const AFTER_HELP: &str = "\
-A file is the whole truth about an app: a field that is not in it takes its default. All apps of one call go into one \
-deployment, and either all are accepted or none.
-
-The commit and the build are told to the cluster where they are known: from the variables of CircleCI, GitHub Actions, \
-GitLab CI, Buildkite and Jenkins, and from the work tree's .git. `ekiden app versions ID` shows them.";
+const AFTER_HELP: &str = "The file is an app's complete definition: omitted fields revert to their defaults. All apps go into one \
+         deployment, and either all are accepted or none.\n\nEkiden records the commit and build, which it detects \
+         from the variables of CircleCI, GitHub Actions, GitLab CI, Buildkite and Jenkins, and from the Git work \
+         tree. `ekiden app versions ID` shows them.";
 
 impl Deploy {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -63,7 +61,7 @@ impl Deploy {
                     continue;
                 }
                 (None, _) => "created",
-                // It is wanted like this already, and does not run like this yet, or not any more.
+                // The definition is unchanged, but the running instances do not match it.
                 (Some(before), Some(after)) if before["version"] == after["version"] => {
                     accepted.push(Accepted::unchanged(id, result, Some(id_of_it)));
                     continue;
@@ -93,20 +91,20 @@ impl Deploy {
     }
 }
 
-/// Asks for apps in one deployment, which is carried out once under this name.
+/// Builds an idempotent deploy request.
 pub(crate) fn request(body: &Map<String, Value>, key: String) -> Request {
     Request::post("/v3/deploy", Value::Object(body.clone()).to_string()).once(key)
 }
 
-/// A name that no other change has: what breaks on the way can be sent again, and is carried out once.
+/// Returns a unique idempotency key, so that a failed request can be retried safely.
 pub(crate) fn random_key() -> String {
-    // The standard library seeds these from the system's random numbers.
+    // The standard library seeds these from the system's random source.
     let half = || RandomState::new().hash_one(());
     format!("{:016x}{:016x}", half(), half())
 }
 
-/// Those of the apps that are there, as printed. An id that is none has no app; what is wrong with it, and with all
-/// else in its file, is told when the file is sent.
+/// Fetches the apps that exist, as raw JSON. Invalid IDs are skipped; the deploy request reports them along with any
+/// other errors.
 async fn all(session: &Session<'_>, ids: &[String]) -> Result<BTreeMap<String, Value>> {
     let mut found = BTreeMap::new();
     for id in ids {

@@ -1,4 +1,4 @@
-//! `ekiden deployment`: changes under way, and those that have ended.
+//! `ekiden deployment`.
 
 mod go_on;
 mod list;
@@ -13,28 +13,28 @@ use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
 use clap::Subcommand;
 
-/// The status of a deployment under way.
+/// The status of a running deployment.
 const RUNNING: &str = "running";
 
-/// What is to be done with deployments.
+/// The subcommands of `ekiden deployment`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Deployment {
-    /// List deployments under way
+    /// List running deployments
     #[command(alias = "ls")]
     List(list::List),
-    /// Show one deployment, under way or ended
+    /// Show a running or finished deployment
     #[command(alias = "get")]
     Show(show::Show),
-    /// Watch a deployment until its end, and end with its result
+    /// Watch a deployment until it finishes
     Watch(watch::Watch),
-    /// Hold a deployment where it is
+    /// Pause a deployment
     Pause(pause::Pause),
-    /// Let a deployment that is paused go on
+    /// Resume a paused deployment
     #[command(alias = "resume")]
     Continue(go_on::GoOn),
-    /// Take back what a deployment under way changes
+    /// Roll back a running deployment
     Rollback(rollback::Rollback),
-    /// End a deployment where it stands
+    /// Cancel a deployment without rolling it back
     #[command(alias = "cancel")]
     Stop(stop::Stop),
 }
@@ -53,16 +53,16 @@ impl Deployment {
     }
 }
 
-/// The apps of a deployment that is under way.
+/// Returns the apps of a running deployment.
 async fn affected(session: &Session<'_>, id: &str) -> Result<Vec<String>> {
     let request = Request::get(format!("/v3/deployments/{id}"));
     let (it, _) = session.ask::<wire::v3::Deployment>(request).await.map_err(|err| match err.kind {
-        Kind::NotFound => err.hint("`ekiden deployment list` shows which are under way"),
+        Kind::NotFound => err.hint("list running deployments with `ekiden deployment list`"),
         _ => err,
     })?;
     if it.status == RUNNING {
         return Ok(it.changes.into_iter().map(|it| it.app).collect());
     }
-    let err = Error::new(Kind::NotFound, format!("deployment {id} has ended: {}", it.status));
-    Err(err.hint("`ekiden app rollback` goes back to a version from before"))
+    let err = Error::new(Kind::NotFound, format!("deployment {id} has already finished: {}", it.status));
+    Err(err.hint("use `ekiden app rollback` to return to an earlier version"))
 }

@@ -14,17 +14,17 @@ use examine::{Finding, Mark, Seen, examine};
 use serde::de::DeserializeOwned;
 use wire::{v2, v3};
 
-/// Look at everything that can be wrong with the cluster, and say what to do about it.
+/// Check cluster health and suggest fixes.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Doctor {
-    /// Also look at this machine: its Docker engine and its Consul agent, which nodes need
+    /// Also check this host's Docker daemon and Consul agent
     #[arg(long)]
     local: bool,
 }
 
-const AFTER_HELP: &str = "\
-✓ is well, ! should be looked at, ✗ is wrong. The exit code is 1 where something is wrong, otherwise 0.";
+const AFTER_HELP: &str = "✓ marks a passed check, ! a warning and ✗ a problem. The exit code is 1 if there are problems, and 0 \
+         otherwise.";
 
 impl Doctor {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -33,8 +33,8 @@ impl Doctor {
         // A closed pipe must not turn a failure into success.
         match findings.iter().filter(|it| it.status == Mark::Wrong).count() {
             0 => printed,
-            1 => Err(Error::new(Kind::Unexpected, "one thing is wrong")),
-            n => Err(Error::new(Kind::Unexpected, format!("{n} things are wrong"))),
+            1 => Err(Error::new(Kind::Unexpected, "found 1 problem")),
+            n => Err(Error::new(Kind::Unexpected, format!("found {n} problems"))),
         }
     }
 
@@ -42,7 +42,7 @@ impl Doctor {
         let servers = session.ping().await?;
         let mut seen = Seen { version: env!("CARGO_PKG_VERSION").to_owned(), ..Seen::default() };
         if servers.iter().any(|it| it.1.is_none()) {
-            // Each of them is asked as soon as another one is answered: the clock is read between.
+            // Read the clock right after the servers' response, so that clock skew is measured accurately.
             let unchecked = &mut seen.unchecked;
             let members: Option<v3::MemberList> = ask(session, "members", "/v3/members", unchecked).await;
             seen.now_ms = session.now_ms();

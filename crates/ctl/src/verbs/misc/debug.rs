@@ -1,4 +1,4 @@
-//! `ekiden debug`: why something waits, as `dcos marathon debug` shows it. `ekiden queue` says all of it at once.
+//! `ekiden debug`: the equivalent of `dcos marathon debug`. `ekiden queue` shows the same in one view.
 
 mod details;
 mod list;
@@ -12,14 +12,14 @@ use clap::Subcommand;
 use serde_json::Value;
 use wire::v3::Explanation;
 
-/// What is to be known of what waits.
+/// The subcommands of `ekiden debug`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Debug {
-    /// List the apps and pods that miss instances
+    /// List the apps and pods that are missing instances
     List(list::List),
-    /// How many nodes decline an app's instances, for each reason
+    /// Count the nodes that reject an app's instances, by reason
     Summary(summary::Summary),
-    /// What each node says that declines
+    /// Show why each node rejects an app's instances
     Details(details::Details),
 }
 
@@ -33,12 +33,12 @@ impl Debug {
     }
 }
 
-/// Why an app or a pod misses instances; one that misses none is an error, as in the DC/OS CLI.
+/// Fetches why an app or pod is missing instances. Fails if none are missing, as the DC/OS CLI does.
 async fn explain(session: &Session<'_>, id: &str) -> Result<(Explanation, Value)> {
     let id = text::app_id(id);
     let (explained, value) = session.ask::<Explanation>(Request::get(format!("/v3/apps{id}/explain"))).await?;
     if explained.missing == 0 {
-        return Err(Error::new(Kind::NotFound, format!("{id} misses no instance")));
+        return Err(Error::new(Kind::NotFound, format!("{id} is not missing any instances")));
     }
     Ok((explained, value))
 }

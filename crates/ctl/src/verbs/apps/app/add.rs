@@ -8,10 +8,10 @@ use crate::verbs::change::{self, Accepted, Wait};
 use clap::Args;
 use wire::v2::AppInfo;
 
-/// Create an app from a file; there must not be one of its id.
+/// Create an app from a file. Fails if the app already exists.
 #[derive(Clone, Debug, Args)]
 pub struct Add {
-    /// One app, in YAML or JSON; `-` is stdin
+    /// A file with one app, in YAML or JSON; `-` reads stdin
     #[arg(default_value = "-")]
     file: String,
     #[command(flatten)]
@@ -25,12 +25,12 @@ impl Add {
         let source = file::apps(session, &self.file, &self.reading)?;
         if source.apps().len() > 1 {
             let err = Error::new(Kind::Usage, format!("{} has {} apps", source.file, source.apps().len()));
-            return Err(err.hint("`ekiden deploy` takes many at once"));
+            return Err(err.hint("use `ekiden deploy` to create several apps"));
         }
         let request = self.reading.care.ask(Request::post("/v2/apps", source.body()));
         let posted = session.ask::<AppInfo>(request).await;
         let (info, _) = posted.map_err(|err| match err.kind {
-            Kind::Locked => err.hint("`ekiden deploy` creates an app or changes the one that is there"),
+            Kind::Locked => err.hint("use `ekiden deploy` to create or update an app"),
             _ => file::blame(err, std::slice::from_ref(&source)),
         })?;
         let deployment = info.deployments.first().map(|it| it.id.clone()).unwrap_or_default();

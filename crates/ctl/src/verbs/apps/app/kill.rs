@@ -11,19 +11,19 @@ use serde::Deserialize as _;
 use serde_json::Value;
 use wire::v2::{DeploymentResult, TaskList};
 
-/// Kill instances; others take their places.
+/// Kill an app's instances so that they are replaced.
 #[derive(Clone, Debug, Args)]
 pub struct Kill {
     /// The app, such as /demo/web
     #[arg(value_parser = text::id)]
     pub(in crate::verbs) id: String,
-    /// Only instances on this host
+    /// Kill only the instances on this host
     #[arg(long)]
     host: Option<String>,
-    /// Lower the number of instances by as many
+    /// Scale down instead of replacing the killed instances
     #[arg(long)]
     scale: bool,
-    /// With --scale: take over from a deployment under way
+    /// With --scale, override a running deployment
     #[arg(long, requires = "scale")]
     force: bool,
     #[command(flatten)]

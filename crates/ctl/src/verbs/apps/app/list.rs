@@ -13,9 +13,9 @@ use wire::v3::{AppSummary, AppSummaryList};
 /// List apps.
 #[derive(Clone, Debug, Args)]
 pub struct List {
-    /// Only apps whose id contains this
+    /// List only apps whose ID contains this text
     id: Option<String>,
-    /// Only apps with labels such as `team=pay,tier in (web,api)`
+    /// Filter by labels, such as `team=pay,tier in (web,api)`
     #[arg(short = 'l', long, value_name = "SELECTOR")]
     label: Option<String>,
 }
@@ -27,7 +27,7 @@ impl List {
             None => request,
         };
         if session.is_json() {
-            // Programs get definitions, as Marathon's users know them.
+            // Machine-readable output has the full Marathon definitions.
             let request = Request::get("/v2/apps");
             let request = self.id.iter().fold(request, |request, id| request.with("id", id));
             let (_, value) = session.ask::<AppList>(with_label(request)).await?;
@@ -43,19 +43,19 @@ impl List {
         }
         let is_filtered = self.id.is_some() || self.label.is_some();
         let nothing =
-            if is_filtered { "No app matches." } else { "There are no apps. `ekiden deploy FILE` makes one." };
+            if is_filtered { "No apps match." } else { "No apps. Create one with `ekiden deploy FILE`." };
         session.table(&table, nothing)
     }
 }
 
-/// A selector in Marathon's words, which have two signs for what is equal; people also type one.
+/// Converts `=` in a label selector to Marathon's `==`.
 fn selector(typed: &str) -> String {
     let mut selector = String::new();
     let mut chars = typed.chars().peekable();
     while let Some(it) = chars.next() {
         selector.push(it);
         match it {
-            // What is behind it belongs to a name or a value.
+            // The next character is escaped.
             '\\' => selector.extend(chars.next()),
             '=' => {
                 chars.next_if_eq(&'=');
@@ -92,7 +92,7 @@ fn row(session: &Session<'_>, app: &AppSummary) -> Vec<Cell> {
     row
 }
 
-/// The image of an app, if it names one.
+/// Returns an app's image, or `-`.
 pub(super) fn image(info: &AppInfo) -> &str {
     let docker = info.app.container.as_ref().and_then(|it| it.docker.as_ref());
     docker.map_or("-", |it| &it.image)
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_sign_is_as_good_as_two() {
+    fn selector_accepts_single_equals_sign() {
         for (typed, expect) in [
             ("team=pay,tier = web", "team==pay,tier == web"),
             ("team==pay", "team==pay"),

@@ -9,13 +9,13 @@ use crate::verbs::change::{self, Accepted, Wait};
 use clap::Args;
 use wire::v2::DeploymentResult;
 
-/// Remove an app and all its instances, and end its running deployments. Its volumes are retained.
+/// Remove an app and all its instances, and cancel its running deployments. Its volumes are retained.
 #[derive(Clone, Debug, Args)]
 pub struct Remove {
     /// The app, such as /demo/web
     #[arg(value_parser = text::id)]
     pub(in crate::verbs) id: String,
-    /// Accepted for compatibility: removing always takes over
+    /// Accepted for compatibility; removal always overrides running deployments
     #[arg(long, hide = true)]
     force: bool,
     #[command(flatten)]

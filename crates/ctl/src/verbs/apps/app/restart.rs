@@ -10,13 +10,13 @@ use crate::verbs::inspect::status;
 use clap::Args;
 use wire::v2::DeploymentResult;
 
-/// Replace all instances by new ones of the same version, by the app's upgrade strategy.
+/// Replace all instances with new ones of the same version, following the app's upgrade strategy.
 #[derive(Clone, Debug, Args)]
 pub struct Restart {
     /// The app, such as /demo/web
     #[arg(value_parser = text::id)]
     pub(in crate::verbs) id: String,
-    /// Take over from a deployment under way
+    /// Override a running deployment
     #[arg(long)]
     force: bool,
     #[command(flatten)]

@@ -12,10 +12,10 @@ pub struct Scale {
     /// The app, such as /demo/web
     #[arg(value_parser = text::id)]
     pub(in crate::verbs) id: String,
-    /// How many instances shall run
+    /// The desired number of instances
     #[arg(value_parser = text::instances, allow_negative_numbers = true)]
     instances: u32,
-    /// Take over from a deployment under way
+    /// Override a running deployment
     #[arg(long)]
     force: bool,
     #[command(flatten)]

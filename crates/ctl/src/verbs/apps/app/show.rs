@@ -13,7 +13,7 @@ use clap::Args;
 use wire::v2::AppInfo;
 use wire::v3::{AppSummary, Import, VersionInfo, VersionList};
 
-/// Show one app, its instances and its last failure.
+/// Show an app, its instances and its last failure.
 #[derive(Clone, Debug, Args)]
 pub struct Show {
     /// The app, such as /demo/web
@@ -75,7 +75,7 @@ fn card(session: &Session<'_>, info: &AppInfo, summary: &AppSummary, versions: &
         field("cmd", cmd.clone());
     }
     let memory = text::mebibytes(app.mem.0);
-    field("resources", format!("{} cpus, {memory} memory for each instance", text::number(app.cpus.0)));
+    field("resources", format!("{} cpus, {memory} memory per instance", text::number(app.cpus.0)));
     field("version", format!("{} ({} ago)", app.version, text::age(now_ms, &app.version)));
     if !app.labels.is_empty() {
         let labels: Vec<_> = app.labels.iter().map(|(name, value)| format!("{name}={value}")).collect();
@@ -92,28 +92,28 @@ fn card(session: &Session<'_>, info: &AppInfo, summary: &AppSummary, versions: &
         let node = failure.slave_id.as_ref().unwrap_or(&failure.host);
         field("last failure", format!("{age} ago on {node}: {}", failure.message));
     }
-    // A version that came in vain stays what is wanted, until somebody says otherwise.
+    // A failed version remains the desired one until the user changes it.
     if let Some(it) = versions.iter().find(|it| it.wanted && it.status.as_deref() == Some("failed")) {
         let deployment = it.deployment.as_deref().unwrap_or_default();
         field(
             "failed",
-            format!("the deployment of this version: `ekiden deployment show {deployment}` has the evidence"),
+            format!("this version's deployment; see `ekiden deployment show {deployment}` for diagnostics"),
         );
         let way = if versions.iter().any(|it| !it.wanted && it.status.as_deref() != Some("failed")) {
             format!("`ekiden rollback {}`", app.id)
         } else {
-            "there is no version before it that went well: mend it, and deploy it again".to_owned()
+            "no earlier version succeeded; fix the app and deploy it again".to_owned()
         };
-        field("way back", way);
+        field("recovery", way);
     }
     if let Some(next) = status::next(summary) {
-        field("why", format!("`{next}` says it, and what to do"));
+        field("why", format!("run `{next}` for the cause and a fix"));
     }
     card
 }
 
 impl Session<'_> {
-    /// A moment for people: in full where ids are, otherwise to the second and without the year.
+    /// Formats a timestamp: in full for wide output, otherwise to the second and without the year.
     pub(crate) fn moment(&self, version: &str) -> String {
         let short = version.get(5..19).filter(|_| !self.is_wide() && wire::time::parse(version).is_some());
         short.map_or_else(|| version.to_owned(), |it| it.replace('T', " "))

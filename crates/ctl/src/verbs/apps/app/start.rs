@@ -8,16 +8,16 @@ use crate::verbs::change::{self, Accepted, Wait};
 use clap::Args;
 use wire::v2::DeploymentResult;
 
-/// Start a stopped app; one with instances is left as it is.
+/// Start a stopped app. Does nothing if the app already has instances.
 #[derive(Clone, Debug, Args)]
 pub struct Start {
     /// The app, such as /demo/web
     #[arg(value_parser = text::id)]
     pub(in crate::verbs) id: String,
-    /// How many instances shall run
+    /// The desired number of instances
     #[arg(default_value_t = 1, value_parser = text::instances, allow_negative_numbers = true)]
     instances: u32,
-    /// Take over from a deployment under way
+    /// Override a running deployment
     #[arg(long)]
     force: bool,
     #[command(flatten)]

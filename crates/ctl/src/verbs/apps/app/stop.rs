@@ -7,13 +7,13 @@ use crate::text;
 use crate::verbs::change::Wait;
 use clap::Args;
 
-/// Scale to no instances; the definition stays.
+/// Scale an app to zero instances and keep its definition.
 #[derive(Clone, Debug, Args)]
 pub struct Stop {
     /// The app, such as /demo/web
     #[arg(value_parser = text::id)]
     pub(in crate::verbs) id: String,
-    /// Take over from a deployment under way
+    /// Override a running deployment
     #[arg(long)]
     force: bool,
     #[command(flatten)]

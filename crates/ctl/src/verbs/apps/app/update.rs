@@ -9,34 +9,33 @@ use crate::verbs::change::{self, Wait};
 use clap::Args;
 use serde_json::{Map, Value};
 
-/// Fields that are text even where their value looks like a number.
+/// Fields that are strings even if the value looks like a number.
 const TEXTS: [&str; 6] = ["cmd", "user", "version", "killSelection", "executor", "role"];
 
-/// Change an app by key=value, or from a file.
+/// Update an app with key=value pairs or from a file.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Update {
     /// The app, such as /demo/web
     #[arg(value_parser = text::id)]
     pub(in crate::verbs) id: String,
-    /// What to change
+    /// The fields to set
     #[arg(value_name = "KEY=VALUE")]
     properties: Vec<String>,
-    /// The fields to change, by Marathon's names, in YAML or JSON; `-`, the default without KEY=VALUE, is stdin
+    /// A YAML or JSON file with the Marathon fields to change; `-` reads stdin, the default without KEY=VALUE
     #[arg(short, long, conflicts_with = "properties")]
     file: Option<String>,
     #[command(flatten)]
     care: Care,
-    /// Take over from a deployment under way
+    /// Override a running deployment
     #[arg(long)]
     force: bool,
     #[command(flatten)]
     wait: Wait,
 }
 
-const AFTER_HELP: &str = "\
-Keys are paths in the app's definition: cpus=0.5 instances=3 env.FOO=bar healthChecks.0.path=/ok image=web:2. Values \
-are JSON where they can be read as such, and text otherwise; null takes an entry out.";
+const AFTER_HELP: &str = "Keys are paths in the app's definition: cpus=0.5 instances=3 env.FOO=bar healthChecks.0.path=/ok \
+         image=web:2. Values are parsed as JSON if possible, and as strings otherwise. null removes an entry.";
 
 impl Update {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -58,7 +57,7 @@ impl Update {
     }
 }
 
-/// What is assigned, merged with what is there: the API replaces top-level fields as a whole.
+/// Applies the assignments to the current values, because the API replaces top-level fields whole.
 pub(crate) fn assigned(properties: &[String], now: &Value) -> Result<String> {
     let assignments = properties.iter().map(|it| Assignment::parse(it)).collect::<Result<Vec<_>>>()?;
     let mut changed = Map::new();
@@ -70,7 +69,7 @@ pub(crate) fn assigned(properties: &[String], now: &Value) -> Result<String> {
     Ok(Value::Object(changed).to_string())
 }
 
-/// One `key=value`.
+/// A `key=value` argument.
 struct Assignment {
     typed: String,
     path: Vec<String>,
@@ -80,10 +79,10 @@ struct Assignment {
 impl Assignment {
     fn parse(typed: &str) -> Result<Self> {
         let wrong =
-            |why: &str| Error::new(Kind::Usage, format!("`{typed}` {why}")).hint("write cpus=0.5 or env.FOO=bar");
-        let (key, value) = typed.split_once('=').ok_or_else(|| wrong("is no KEY=VALUE"))?;
+            |why: &str| Error::new(Kind::Usage, format!("`{typed}` {why}")).hint("use a form such as cpus=0.5 or env.FOO=bar");
+        let (key, value) = typed.split_once('=').ok_or_else(|| wrong("is not of the form KEY=VALUE"))?;
         let key = if key == "image" { "container.docker.image" } else { key };
-        // Names of variables and labels may have dots themselves.
+        // Variable and label names may contain dots.
         let path: Vec<String> = match key.split_once('.') {
             Some((map @ ("env" | "labels"), name)) => vec![map.to_owned(), name.to_owned()],
             _ => key.split('.').map(str::to_owned).collect(),
@@ -101,7 +100,7 @@ impl Assignment {
         Ok(Self { typed: typed.to_owned(), path, value })
     }
 
-    /// Puts the value at its place inside the top-level field.
+    /// Sets the value within its top-level field.
     fn assign(&self, field: &mut Value) -> Result<()> {
         let mut at = field;
         for (n, name) in self.path.iter().enumerate().skip(1) {
@@ -109,14 +108,14 @@ impl Assignment {
             if let Value::Array(items) = at {
                 let length = items.len();
                 let item = name.parse().ok().and_then(|it: usize| items.get_mut(it));
-                at = item.ok_or_else(|| self.nowhere(name, &format!("there are {length}, counted from 0")))?;
+                at = item.ok_or_else(|| self.nowhere(name, &format!("the list has {length} items, indexed from 0")))?;
                 continue;
             }
             if at.is_null() {
                 *at = Value::Object(Map::new());
             }
             let Value::Object(fields) = at else {
-                return Err(self.nowhere(name, "its parent is no object"));
+                return Err(self.nowhere(name, "its parent is not an object"));
             };
             if is_last && self.value.is_null() {
                 fields.shift_remove(name);
@@ -129,7 +128,7 @@ impl Assignment {
     }
 
     fn nowhere(&self, name: &str, why: &str) -> Error {
-        Error::new(Kind::Usage, format!("`{}`: there is no place `{name}`: {why}", text::line(&self.typed)))
+        Error::new(Kind::Usage, format!("`{}`: cannot set `{name}`: {why}", text::line(&self.typed)))
     }
 }
 
@@ -148,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn an_assignment_changes_one_place_and_keeps_the_rest() {
+    fn assignment_changes_only_its_path() {
         check("cpus=0.5", json!(1), Ok(json!(0.5)));
         check("env.FOO=5", json!({"A": "b"}), Ok(json!({"A": "b", "FOO": "5"})));
         check("env.FOO=", json!(null), Ok(json!({"FOO": ""})));
@@ -162,11 +161,11 @@ mod tests {
     }
 
     #[test]
-    fn an_assignment_without_a_place_says_so() {
-        check("cpus", json!(1), Err("is no KEY=VALUE"));
+    fn rejects_invalid_assignments() {
+        check("cpus", json!(1), Err("is not of the form KEY=VALUE"));
         check("=1", json!(1), Err("empty key"));
         check("env.=1", json!(1), Err("empty key"));
-        check("healthChecks.1.path=/ok", json!([{}]), Err("there are 1"));
-        check("cpus.x=1", json!(1), Err("no object"));
+        check("healthChecks.1.path=/ok", json!([{}]), Err("the list has 1"));
+        check("cpus.x=1", json!(1), Err("not an object"));
     }
 }

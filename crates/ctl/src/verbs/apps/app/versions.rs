@@ -9,13 +9,13 @@ use clap::Args;
 use serde_json::Value;
 use wire::v3::{VersionInfo, VersionList};
 
-/// List the versions of an app, newest first: who asked for each, of which commit, and how its deployment ended.
+/// List an app's versions, newest first, with their author, commit and deployment status.
 #[derive(Clone, Debug, Args)]
 pub struct Versions {
     /// The app, such as /demo/web
     #[arg(value_parser = text::id)]
     pub(in crate::verbs) id: String,
-    /// At most so many
+    /// The maximum number of versions to list
     #[arg(long, alias = "max-count", default_value_t = 10, value_name = "N")]
     limit: usize,
 }
@@ -32,12 +32,12 @@ impl Versions {
         for it in list.versions.iter().take(self.limit) {
             table.row(row(session, it));
         }
-        session.table(&table, "There are no versions.")
+        session.table(&table, "No versions.")
     }
 }
 
 fn row(session: &Session<'_>, it: &VersionInfo) -> Vec<Cell> {
-    /// Enough to find a commit by.
+    /// Long enough to identify a commit.
     const SHORT_SHA: usize = 10;
     let known = |it: Option<&str>| it.unwrap_or("-").to_owned();
     let git = it.provenance.git.as_ref();

@@ -126,7 +126,7 @@ impl ImportOptions {
         session.note_toned("✓ ", Tone::Good, &format!("{app} runs on {data}  {}", text::duration(started.elapsed())));
         if list.retention_seconds > 0 && !import.previous_volumes.is_empty() {
             let ids: Vec<&str> = import.previous_volumes.iter().map(|it| volume::short(it)).collect();
-            session.note(&format!("`ekiden volume restore {}` brings the previous data back", ids.join(" ")));
+            session.note(&format!("`ekiden volume restore {}` restores the previous data", ids.join(" ")));
         }
         change::done(session, "succeeded")
     }
@@ -158,7 +158,7 @@ impl ImportOptions {
     }
 }
 
-/// The error for an import that failed or was cancelled. `is_healthy` is the state of the app afterwards.
+/// Returns the error for an import that failed or was cancelled. `is_healthy` is the app's state afterwards.
 fn failure(import: &v3::Import, is_healthy: bool) -> Error {
     let app = &import.app;
     let error = match &import.error {

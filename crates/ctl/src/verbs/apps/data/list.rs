@@ -8,10 +8,10 @@ use crate::text;
 use clap::Args;
 use wire::v3::{DataList, DataSnapshot};
 
-/// List snapshots, the newest first.
+/// List data snapshots, newest first.
 #[derive(Clone, Debug, Args)]
 pub struct List {
-    /// Only those of this name, such as /staging-db
+    /// List only snapshots with this name, such as /staging-db
     #[arg(value_parser = text::id)]
     name: Option<String>,
 }
@@ -38,8 +38,8 @@ impl List {
                 it.nodes.join(", ").into(),
             ]
         };
-        let rows = (&["SNAPSHOT", "OF", "AGE", "SIZE", "STATUS", "ON"][..], row);
-        let nothing = "There are no snapshots. `ekiden data snapshot APP` takes one.";
+        let rows = (&["SNAPSHOT", "APP", "AGE", "SIZE", "STATUS", "NODES"][..], row);
+        let nothing = "No snapshots. Take one with `ekiden data snapshot APP`.";
         session.list((&list.snapshots, &value["snapshots"]), |_| true, rows, nothing)?;
         require_complete(&list)
     }

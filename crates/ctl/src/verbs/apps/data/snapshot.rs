@@ -11,32 +11,31 @@ use wire::v3::{DataList, DataRequest, DataSnapshot};
 /// The number of consecutive polls in which the snapshot's store may be unavailable.
 const FAILED_POLLS_MAX: u32 = 5;
 
-/// Take a snapshot of an app's data, and print its name.
+/// Take a snapshot of an app's data and print its name.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Snapshot {
     /// The app
     #[arg(value_parser = text::id)]
     pub(in crate::verbs) app: String,
-    /// What it is called; as the app, unless it is said
+    /// The snapshot name [default: the app's ID]
     #[arg(long, value_name = "NAME", value_parser = text::id)]
     name: Option<String>,
-    /// Instance to take it from, as `ekiden task list` prints it; required if several have volumes
+    /// The instance to snapshot, as `ekiden task list` prints it; required if several have volumes
     #[arg(long, value_name = "TASK", value_parser = text::id)]
     instance: Option<String>,
-    /// So many of this name are kept; older ones are removed
+    /// Keep this many snapshots with this name and remove older ones
     #[arg(long, value_name = "N", default_value_t = 5)]
     keep: u32,
-    /// Do not wait until it is kept
+    /// Do not wait until the snapshot is stored
     #[arg(long)]
     detach: bool,
 }
 
-const AFTER_HELP: &str = "\
-An app whose definition has a dump command (`data: { dump: \"pg_dump app\" }`) is asked by that, and runs on. Of any other the \
-persistent volumes are read, and its container stands still meanwhile.
-
-Apps in the same group as the name, at any depth, can begin with it: `--name staging-db` is for all.";
+const AFTER_HELP: &str = "If the app has a dump command (`data: { dump: \"pg_dump app\" }`), Ekiden runs it while the app keeps \
+         running. Otherwise it pauses the container and copies its persistent volumes.\n\nAny app in the same group \
+         as the snapshot's name, at any depth, can start from it. A name in the root group, such as `--name \
+         staging-db`, is available to all apps.";
 
 impl Snapshot {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

@@ -1,4 +1,4 @@
-//! `ekiden delay reset`.
+//! `ekiden app reset-backoff`, also available as `ekiden delay reset`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -7,7 +7,7 @@ use crate::text;
 use crate::verbs::change;
 use clap::Args;
 
-/// Try the launches of an app or a pod at once, however often they failed.
+/// Reset the backoff of an app or pod and retry its launches now.
 #[derive(Clone, Debug, Args)]
 pub struct Reset {
     /// The app or pod, such as /demo/web
@@ -20,10 +20,10 @@ impl Reset {
         let id = text::app_id(&self.id);
         let told = session.tell_empty(Request::delete(format!("/v2/queue{id}/delay"))).await;
         told.map_err(|err| match err.kind {
-            Kind::NotFound => err.hint("only what misses instances has a delay: `ekiden queue` shows it"),
+            Kind::NotFound => err.hint("only apps and pods that are missing instances have a backoff; list them with `ekiden queue`"),
             _ => err,
         })?;
-        session.note(&format!("launches of {id} are tried at once"));
+        session.note(&format!("reset the backoff of {id}"));
         change::done(session, "reset")
     }
 }

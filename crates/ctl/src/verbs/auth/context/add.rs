@@ -7,18 +7,18 @@ use crate::error::{Error, Kind, Result};
 use clap::Args;
 use http_client::tls::{Fault, Trust};
 
-/// Remember a cluster by a name. The first one is talked to from now on.
+/// Add a context for a cluster. The first context becomes the current one.
 #[derive(Clone, Debug, Args)]
 pub struct Add {
-    /// The name
+    /// The context name
     name: String,
-    /// Its servers, separated by commas
+    /// The server URLs, comma-separated
     #[arg(value_name = "URL,…")]
     servers: String,
-    /// Talk to it from now on
+    /// Make it the current context
     #[arg(long = "use")]
     is_used: bool,
-    /// Write over one of this name
+    /// Overwrite an existing context with this name
     #[arg(long)]
     force: bool,
 }
@@ -28,21 +28,21 @@ impl Add {
         let path = session.contexts();
         let mut known = Contexts::read(&path)?;
         if known.contexts.contains_key(&self.name) && !self.force {
-            let err = Error::new(Kind::Locked, format!("there is a context `{}` already", self.name));
-            return Err(err.hint("`--force` writes over it"));
+            let err = Error::new(Kind::Locked, format!("context `{}` already exists", self.name));
+            return Err(err.hint("use `--force` to overwrite it"));
         }
         let ca = session.ca().map(std::path::absolute).transpose().unwrap_or_default();
         let token_file = session.token_file().map(std::path::absolute).transpose().unwrap_or_default();
         let ca_fingerprint = session.ca_fingerprint();
         let mut context = Context { url: self.servers.clone(), ca, ca_fingerprint, token_file };
-        // Whether the URLs are some, and the CA is one.
+        // Validates the URLs and the CA.
         let remote = Remote::new(&self.servers, &context.trust(), None, None)?;
         if let Some((server, authority)) = remote.stranger().await {
             let question = format!(
-                "{server} is vouched for by an authority that is not known here, {authority}. Does `ekiden server ca` \
-                 on the machine of a member say the same?"
+                "The certificate of {server} is signed by an unknown CA with the fingerprint {authority}. Does \
+                 `ekiden server ca` on a server print the same fingerprint?"
             );
-            // Who has named an authority has answered already.
+            // Do not prompt if the user has already specified a CA.
             if context.trust() != Trust::System || !session.has_yes(&question) {
                 return Err(distrust(&Fault::Authority(authority)).at(server));
             }
@@ -51,7 +51,7 @@ impl Add {
         known.contexts.insert(self.name.clone(), context);
         if self.is_used || known.current.is_none() {
             known.current = Some(self.name.clone());
-            session.note(&format!("{} is talked to from now on", self.name));
+            session.note(&format!("switched to context {}", self.name));
             session.warn_of_environment();
         }
         known.write(&path)

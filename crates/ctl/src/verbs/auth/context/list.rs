@@ -8,7 +8,7 @@ use clap::Args;
 use http_client::tls::Trust;
 use serde_json::json;
 
-/// List the clusters that you know by name.
+/// List contexts.
 #[derive(Clone, Debug, Args)]
 pub struct List {}
 
@@ -32,6 +32,6 @@ impl List {
             let current = if is_current(name) { "current" } else { "" };
             table.row(vec![name.into(), (&it.url).into(), ca.into(), Cell::toned(current, Tone::Good)]);
         }
-        session.table(&table, "There are no contexts. `ekiden context add NAME URL` makes one.")
+        session.table(&table, "No contexts. Create one with `ekiden context add NAME URL`.")
     }
 }

@@ -5,10 +5,10 @@ use crate::client::session::Session;
 use crate::error::Result;
 use clap::Args;
 
-/// Forget a name; the cluster is as it was.
+/// Remove a context. The cluster is not affected.
 #[derive(Clone, Debug, Args)]
 pub struct Remove {
-    /// The name
+    /// The context name
     name: String,
 }
 

@@ -5,10 +5,10 @@ use crate::client::session::Session;
 use crate::error::Result;
 use clap::Args;
 
-/// Talk to this cluster from now on, where nothing else is said.
+/// Set the current context, which commands use by default.
 #[derive(Clone, Debug, Args)]
 pub struct Use {
-    /// Its name
+    /// The context name
     name: String,
 }
 
@@ -19,7 +19,7 @@ impl Use {
         let url = known.get(&self.name)?.url.clone();
         known.current = Some(self.name.clone());
         known.write(&path)?;
-        session.note(&format!("{} is {url}", self.name));
+        session.note(&format!("switched to context {} ({url})", self.name));
         session.warn_of_environment();
         Ok(())
     }

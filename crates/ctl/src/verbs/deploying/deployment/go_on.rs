@@ -1,4 +1,4 @@
-//! `ekiden deployment continue`.
+//! `ekiden deployment resume`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -7,10 +7,10 @@ use crate::text;
 use crate::verbs::change;
 use clap::Args;
 
-/// Let a deployment that is paused go on.
+/// Resume a paused deployment.
 #[derive(Clone, Debug, Args)]
 pub struct GoOn {
-    /// The deployment
+    /// The deployment ID
     #[arg(value_parser = text::id)]
     id: String,
 }
@@ -18,7 +18,7 @@ pub struct GoOn {
 impl GoOn {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         session.tell_empty(Request::post(format!("/v3/deployments/{}/continue", self.id), "")).await?;
-        session.note(&format!("deployment {0} goes on", self.id));
+        session.note(&format!("deployment {0} resumed", self.id));
         change::done(session, "continued")
     }
 }

@@ -9,16 +9,16 @@ use crate::text;
 use clap::Args;
 use wire::v3;
 
-/// List deployments under way.
+/// List running deployments.
 #[derive(Clone, Debug, Args)]
 pub struct List {
-    /// Only those that change this app
+    /// List only deployments that change this app
     #[arg(value_parser = text::id)]
     pub(in crate::verbs) app: Option<String>,
-    /// Also those that have ended
+    /// Include finished deployments
     #[arg(short, long)]
     all: bool,
-    /// Those before this moment, such as 2026-11-28T12:00:00Z, also those that the cluster does not remember any more
+    /// List deployments before this time, such as 2026-11-28T12:00:00Z, including archived ones
     #[arg(long, value_name = "TIME")]
     before: Option<String>,
 }
@@ -30,7 +30,7 @@ impl List {
         let changes = |it: &v3::Deployment| app.as_ref().is_none_or(|app| it.changes.iter().any(|it| it.app == *app));
         let wanted = |it: &v3::Deployment| (self.all || self.before.is_some() || it.status == RUNNING) && changes(it);
         let all = (&list.deployments[..], &value["deployments"]);
-        let nothing = "There are no deployments under way; --all lists those that have ended.";
+        let nothing = "No running deployments. Use --all to include finished ones.";
         session.list(all, wanted, (&["ID", "STATUS", "AGE", "CHANGES"], row), nothing)
     }
 }

@@ -7,10 +7,10 @@ use crate::text;
 use crate::verbs::change;
 use clap::Args;
 
-/// Hold a deployment where it is: it launches and stops nothing for its change until it is told to go on.
+/// Pause a deployment. It starts and stops no instances until you resume it.
 #[derive(Clone, Debug, Args)]
 pub struct Pause {
-    /// The deployment
+    /// The deployment ID
     #[arg(value_parser = text::id)]
     id: String,
 }
@@ -18,7 +18,7 @@ pub struct Pause {
 impl Pause {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         session.tell_empty(Request::post(format!("/v3/deployments/{}/pause", self.id), "")).await?;
-        session.note(&format!("deployment {0} is paused; `ekiden deployment continue {0}` lets it go on", self.id));
+        session.note(&format!("deployment {0} paused; resume it with `ekiden deployment resume {0}`", self.id));
         change::done(session, "paused")
     }
 }

@@ -9,10 +9,10 @@ use crate::verbs::change::{self, Accepted, Wait};
 use clap::Args;
 use wire::v2::DeploymentResult;
 
-/// Take back what a deployment under way changes, by a new deployment.
+/// Roll back a running deployment by starting a new one that reverts its changes.
 #[derive(Clone, Debug, Args)]
 pub struct Rollback {
-    /// The deployment
+    /// The deployment ID
     #[arg(value_parser = text::id)]
     id: String,
     #[command(flatten)]

@@ -9,10 +9,10 @@ use crate::verbs::change;
 use clap::Args;
 use wire::v3;
 
-/// Show one deployment, under way or ended: what it changes, how it ended, what it waits for.
+/// Show a deployment's changes, its status and what it is waiting for.
 #[derive(Clone, Debug, Args)]
 pub struct Show {
-    /// The deployment
+    /// The deployment ID
     #[arg(value_parser = text::id)]
     id: String,
 }
@@ -38,9 +38,9 @@ impl Show {
         for change in &it.changes {
             table.row(row(session, change));
         }
-        session.table(&table, "It changes nothing.")?;
+        session.table(&table, "No changes.")?;
         for reason in it.waiting.iter().filter(|_| session.is_for_people()).collect::<Vec<_>>() {
-            let line = format!("waits: {}\n", text::line(reason));
+            let line = format!("waiting: {}\n", text::line(reason));
             session.data(&line)?;
         }
         Ok(())

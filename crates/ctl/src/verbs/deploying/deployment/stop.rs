@@ -1,4 +1,4 @@
-//! `ekiden deployment stop`.
+//! `ekiden deployment cancel`.
 
 use super::affected;
 use crate::client::remote::Request;
@@ -8,10 +8,10 @@ use crate::text;
 use crate::verbs::change;
 use clap::Args;
 
-/// End a deployment where it stands: what it has done by now stays, and nothing more is done.
+/// Cancel a deployment without rolling it back. Changes that it already made are kept.
 #[derive(Clone, Debug, Args)]
 pub struct Stop {
-    /// The deployment
+    /// The deployment ID
     #[arg(value_parser = text::id)]
     id: String,
 }
@@ -21,7 +21,7 @@ impl Stop {
         affected(session, &self.id).await?;
         let request = Request::delete(format!("/v2/deployments/{}", self.id)).with("force", "true");
         session.tell_empty(request).await?;
-        session.note(&format!("deployment {} is cancelled; what it had done stays", self.id));
+        session.note(&format!("deployment {} cancelled; changes that it already made are kept", self.id));
         change::done(session, "cancelled")
     }
 }

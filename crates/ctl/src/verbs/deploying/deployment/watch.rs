@@ -8,16 +8,16 @@ use crate::verbs::change::{self, Accepted, Wait};
 use clap::Args;
 use std::time::Duration;
 
-/// Watch deployments until their end, and end with their result as exit code.
+/// Watch deployments until they finish. The exit code reports the result.
 #[derive(Clone, Debug, Args)]
 pub struct Watch {
-    /// The deployments
+    /// The deployment IDs
     #[arg(required = true, value_name = "DEPLOYMENT", value_parser = text::id)]
     ids: Vec<String>,
-    /// Watch so long at most; the deployment itself goes on
+    /// The maximum time to wait; the deployment continues after a timeout
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = wire::time::parse_duration)]
     timeout: Duration,
-    /// Do not wait for better times: end as soon as an instance fails or no node takes one
+    /// Stop waiting as soon as an instance fails or cannot be placed
     #[arg(long)]
     fail_fast: bool,
 }

@@ -1,4 +1,4 @@
-//! Judges the health of one app for `ekiden doctor`.
+//! Checks the health of one app for `ekiden doctor`.
 
 use crate::text;
 use crate::verbs::inspect::status;
@@ -9,7 +9,7 @@ use wire::v3::AppSummary;
 const RESTARTS_MIN: u32 = 3;
 const RECENT_MS: u64 = 15 * 60 * 1000;
 
-/// Something that is wrong with an app.
+/// A problem with an app.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Problem {
     /// Whether the app is crashing or down, as opposed to impaired.
@@ -17,7 +17,7 @@ pub(super) struct Problem {
     pub(super) what: String,
 }
 
-/// What is wrong with an app, if anything.
+/// Returns the app's problem, if any.
 pub(super) fn problem(app: &AppSummary, now_ms: u64) -> Option<Problem> {
     let (id, instances) = (&app.id, &app.instances);
     let (is_severe, what) = match app.how.status.as_str() {
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_job_and_an_app_that_it_blocks_are_warnings() {
+    fn failed_job_and_blocked_app_are_warnings() {
         let job = AppSummary { job: Some(Job::default()), ..app("failed", 0) };
         let mut blocked = app("running", 2);
         blocked.how.reason = Some("previous version; job /db-release has not succeeded".to_owned());
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn an_app_that_is_up_is_reported_for_old_instances_or_recent_restarts() {
+    fn reports_outdated_instances_and_recent_restarts() {
         let mut old = app("running", 2);
         old.instances.outdated = 2;
         assert_eq!(severity(&old), Some(false));

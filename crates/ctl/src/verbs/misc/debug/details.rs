@@ -6,7 +6,7 @@ use crate::output::table::Table;
 use crate::text;
 use clap::Args;
 
-/// What each node says that declines an app's instances.
+/// Show why each node rejects an app's instances.
 #[derive(Clone, Debug, Args)]
 pub struct Details {
     /// The app or pod, such as /demo/web
@@ -24,6 +24,6 @@ impl Details {
         for it in &explained.nodes {
             table.row(vec![(&it.node).into(), (&it.reason).into(), (&it.detail).into()]);
         }
-        session.table(&table, "No node declines.")
+        session.table(&table, "No node rejects the instances.")
     }
 }

@@ -5,7 +5,7 @@ use crate::error::Result;
 use crate::verbs::apps::queue;
 use clap::Args;
 
-/// List the apps and pods that miss instances.
+/// List the apps and pods that are missing instances.
 #[derive(Clone, Debug, Args)]
 pub struct List {}
 

@@ -6,7 +6,7 @@ use crate::output::table::{Cell, Table};
 use crate::text;
 use clap::Args;
 
-/// How many nodes decline an app's instances, for each reason, in the order in which they are looked at.
+/// Count the nodes that reject an app's instances, by reason, in evaluation order.
 #[derive(Clone, Debug, Args)]
 pub struct Summary {
     /// The app or pod, such as /demo/web
@@ -20,11 +20,11 @@ impl Summary {
         if session.is_json() {
             return session.json(&value["reasons"]);
         }
-        let mut table = Table::new(&["REASON", "DECLINED", "ASKED"]);
+        let mut table = Table::new(&["REASON", "DECLINED", "EVALUATED"]);
         for it in &explained.reasons {
             let (declined, asked) = (it.declined.to_string(), it.processed.to_string());
             table.row(vec![(&it.reason).into(), Cell::right(declined), Cell::right(asked)]);
         }
-        session.table(&table, "No reason is known.")
+        session.table(&table, "No reasons recorded.")
     }
 }
