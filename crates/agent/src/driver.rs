@@ -1,4 +1,4 @@
-//! The agent's loop: one closed set of events, the pure [`Agent`], and its outputs performed.
+//! The agent's event loop: feeds events to the pure [`Agent`] state machine and performs its outputs.
 
 use crate::clock::Clock;
 use crate::consul::Order;
@@ -23,66 +23,66 @@ use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
-/// What is kept is written so long after it changed: a deployment's changes go to the disk together.
+/// Delay before saving changed state, so that a deployment's changes are written together.
 const KEEP_AFTER: Duration = Duration::from_millis(200);
 
-/// So many events are taken in before their consequences are performed.
+/// Maximum events handled before their outputs are performed.
 const BATCH: usize = 256;
 
-/// More probes at a time wait for their turn; the time of waiting is not the instance's.
+/// Maximum concurrent probes. Time in the queue does not count toward a probe's timeout.
 const MAX_PROBES: usize = 64;
 
-/// How often the loop shows that it goes round, and looks at its hands.
+/// How often the loop signals liveness and checks its blocking pools.
 const PULSE: Duration = Duration::from_secs(1);
 
-/// An agent that ends waits so long for what is kept.
+/// How long shutdown waits for the final save.
 const KEPT_WITHIN: Duration = Duration::from_secs(5);
 
-/// The pause before the engine's events are asked for again.
+/// Delay before resubscribing to Docker events.
 const EVENTS_AGAIN: Duration = Duration::from_millis(500);
 
-/// What reaches the loop.
+/// An event for the loop.
 #[derive(Debug)]
 pub(crate) enum Event {
-    /// Something for the agent itself.
+    /// An input for the state machine.
     Input(Input),
-    /// A member took the agent in.
+    /// A server accepted the agent.
     Connected {
-        /// The cluster served from now on.
+        /// The cluster that the agent now belongs to.
         cluster: ClusterId,
-        /// What is put in here goes to that member; who drops it gives the connection up.
+        /// Sends messages to that server. Dropping it closes the connection.
         outbox: mpsc::UnboundedSender<FromAgent>,
     },
-    /// What was assigned was kept, or could not be.
+    /// The result of saving the assignments.
     Kept(Result<Result<(), StateError>, Dropped>),
-    /// There are directories of these instances; containers, of those.
+    /// The result of a scan for sandboxes.
     Sandboxes {
-        /// Whose directories there are.
+        /// The instances that have sandboxes.
         found: Vec<InstanceId>,
-        /// Whose containers there were before.
+        /// The instances that had containers before the scan.
         containers: BTreeSet<InstanceId>,
     },
-    /// Somebody asks what is remembered of containers that no assignment covers any more.
+    /// A query for the details of orphaned containers.
     Remembers(oneshot::Sender<Vec<Remembered>>),
 }
 
-/// That the loop goes round: an agent whose loop stands still does not keep its word.
+/// The loop's liveness signal. An agent whose loop is stalled cannot act on its assignments.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pulse {
-    /// The newest assignments that it took in.
+    /// The newest assignment generation received.
     pub(crate) generation: u64,
-    /// When it last went round.
+    /// The time of the last iteration.
     pub(crate) at: Instant,
 }
 
 impl Pulse {
-    /// Now.
+    /// Returns a signal for the current time.
     pub(crate) fn of(agent: &Agent) -> Self {
         Self { generation: agent.generation(), at: Instant::now() }
     }
 }
 
-/// The hands of an agent.
+/// Runs the state machine and performs its I/O.
 pub(crate) struct Driver {
     pub(crate) agent: Agent,
     pub(crate) node: NodeId,
@@ -91,7 +91,7 @@ pub(crate) struct Driver {
     pub(crate) docker: Docker,
     pub(crate) data: Data,
     pub(crate) dirs: Dirs,
-    /// What instances that ended left behind.
+    /// The failure diagnostics store.
     pub(crate) archive: Archive,
     pub(crate) asker: Asker,
     pub(crate) metrics: Metrics,
@@ -104,26 +104,26 @@ pub(crate) struct Driver {
     pub(crate) starts: HashMap<InstanceId, CancellationToken>,
     pub(crate) probes: Arc<Semaphore>,
     pub(crate) pulse: watch::Sender<Pulse>,
-    /// What runs, for who measures it.
+    /// The running instances, for the resource meter.
     pub(crate) running: watch::Sender<Running>,
     pub(crate) meter: Meter,
-    /// What waits for a disk.
+    /// The pool for short disk operations.
     pub(crate) hands: Hands,
-    /// What unpacks and writes large files.
+    /// The pool for unpacking and writing large files.
     pub(crate) file_hands: Hands,
-    /// What keeps what was assigned.
+    /// The pool for saving assignments.
     pub(crate) keeping: Hands,
     pub(crate) is_keeping: bool,
     pub(crate) is_tied: bool,
 }
 
 impl Driver {
-    /// The number of probes at a time.
+    /// Creates the semaphore that limits concurrent probes.
     pub(crate) fn probe_turns() -> Arc<Semaphore> {
         Arc::new(Semaphore::new(MAX_PROBES))
     }
 
-    /// Runs until `shutdown`; containers go on running.
+    /// Runs until `shutdown`. Containers keep running afterwards.
     pub(crate) async fn run(mut self, shutdown: CancellationToken) {
         let mut keep_at: Option<Instant> = None;
         let mut pulse = interval(PULSE);
@@ -159,14 +159,14 @@ impl Driver {
         if let Ok(kept) = kept {
             say_kept(kept);
         } else {
-            tracing::warn!("the disk does not answer; what was assigned last may not be kept");
+            tracing::warn!("the disk is unresponsive; the latest assignments may not be saved");
         }
     }
 
-    /// Tells the agent when what it needs a disk for does not go on.
+    /// Notifies the state machine when disk work stalls or recovers.
     fn look_at_hands(&mut self) {
         let reason = [&self.keeping, &self.hands, &self.file_hands].iter().find_map(|it| it.tied());
-        // The first reason stays: each change of it would be one more entry in the log.
+        // Keep the first reason: each change would add a Raft log entry.
         if reason.is_some() != self.is_tied {
             self.is_tied = reason.is_some();
             self.agent.handle(Input::Tied { reason }, self.clock.now());
@@ -194,7 +194,7 @@ impl Driver {
                 return say_kept(kept);
             }
             Event::Sandboxes { found, containers } => return self.sweep(found, &containers),
-            // Who asked may have gone.
+            // The caller may have disconnected.
             Event::Remembers(answer) => return drop(answer.send(self.agent.remembered())),
         };
         match &input {
@@ -211,7 +211,7 @@ impl Driver {
         self.agent.handle(input, self.clock.now());
     }
 
-    /// Looks which instances have directories.
+    /// Starts a scan for sandboxes.
     fn look_for_sandboxes(&self, containers: &[Listed]) {
         let containers = containers.iter().map(|it| it.instance).collect();
         let (hands, dirs, events) = (self.hands.clone(), self.dirs.clone(), self.events.clone());
@@ -222,8 +222,8 @@ impl Driver {
         });
     }
 
-    /// Removes the directories of instances that are gone without having been removed here. What was made since they
-    /// were found is of an instance that the agent knows.
+    /// Removes the sandboxes of instances that no longer exist. Any sandbox created since the scan belongs to a known
+    /// instance.
     fn sweep(&self, found: Vec<InstanceId>, containers: &BTreeSet<InstanceId>) {
         let known: BTreeSet<InstanceId> = self.agent.instances().collect();
         let is_dead = |it: &InstanceId| !containers.contains(it) && !known.contains(it);
@@ -235,14 +235,14 @@ impl Driver {
         let remove = move || {
             for instance in dead {
                 if let Err(error) = dirs.remove_sandboxes(instance) {
-                    tracing::warn!(%instance, %error, "cannot remove the directories of an instance that is gone");
+                    tracing::warn!(%instance, %error, "cannot remove stale instance directories");
                 }
             }
         };
         tokio::spawn(async move { hands.run(remove).await });
     }
 
-    /// Keeps what was assigned, beside everything else.
+    /// Saves the assignments in the background.
     fn keep(&mut self) {
         self.is_keeping = true;
         let (keeper, saved, events) = (self.keeper.clone(), self.agent.saved(), self.events.clone());
@@ -273,7 +273,7 @@ impl Driver {
 
     fn perform(&mut self, output: Output, cluster: Option<ClusterId>) {
         let docker = self.docker.clone();
-        // Every operation belongs to a cluster: the agent asks for none before it has one.
+        // The state machine requests no operations before it knows its cluster.
         let Some(cluster) = cluster else { return };
         match output {
             Output::List { epoch } => {
@@ -325,10 +325,10 @@ impl Driver {
                 });
             }
             Output::Kill { instance } => {
-                tracing::info!(%instance, "its end is cut short");
+                tracing::info!(%instance, "killing before the grace period ends");
                 tokio::spawn(async move {
                     if let Err(error) = docker.kill(instance).await {
-                        tracing::warn!(%instance, %error, "cannot cut its end short; it ends when its grace period does");
+                        tracing::warn!(%instance, %error, "cannot kill the instance; it will stop when its grace period ends");
                     }
                 });
             }
@@ -371,7 +371,7 @@ impl Driver {
                 });
             }
             Output::Destroy { reservation } => {
-                tracing::info!(%reservation, "destroying its volumes, as ordered");
+                tracing::info!(%reservation, "destroying volumes");
                 let (dirs, hands) = (self.dirs.clone(), self.hands.clone());
                 self.spawn(async move {
                     let result = destroy(&docker, dirs, &hands, reservation).await;
@@ -386,7 +386,7 @@ impl Driver {
             Output::Writers { writers } => self.send(FromAgent::Writers { writers }),
             Output::Degraded { reason, mute } => {
                 if let Some(reason) = &reason {
-                    tracing::warn!(reason, "this node takes no new instances");
+                    tracing::warn!(reason, "this node is not accepting new instances");
                 }
                 self.send(FromAgent::Degraded { reason, mute });
             }
@@ -395,7 +395,7 @@ impl Driver {
                 self.orders.send_replace(Some(Order { revision, generation, owner, wish }));
             }
             Output::Reconnect { reason } => {
-                tracing::warn!(reason, "dialling anew");
+                tracing::warn!(reason, "reconnecting");
                 self.outbox = None;
             }
             Output::Note(note) => {
@@ -423,11 +423,11 @@ impl Driver {
     }
 }
 
-/// Destroys a reservation's volumes, unless a container has them, also one that nobody speaks of.
+/// Destroys a reservation's volumes, unless any container, even an orphan, mounts them.
 async fn destroy(docker: &Docker, dirs: Dirs, hands: &Hands, reservation: InstanceId) -> Result<(), String> {
-    let users = docker.with_reservation(reservation).await.map_err(|it| format!("Docker does not say: {it}"))?;
+    let users = docker.with_reservation(reservation).await.map_err(|it| format!("cannot list containers: {it}"))?;
     if !users.is_empty() {
-        return Err(format!("the containers of {} still have them", users.join(", ")));
+        return Err(format!("the containers of {} still mount them", users.join(", ")));
     }
     let done = hands.run(move || dirs.destroy_volumes(reservation)).await;
     done.map_err(|it| it.to_string())?.map_err(|it| it.to_string())
@@ -446,38 +446,39 @@ fn say_kept(kept: Result<Result<(), StateError>, Dropped>) {
         Ok(Err(error)) => error.to_string(),
         Err(error) => error.to_string(),
     };
-    tracing::warn!(error, "cannot keep what was assigned; a restart without any member would forget it");
+    tracing::warn!(error, "cannot save assignments; they would be lost in a restart with no server available");
 }
 
 fn say(note: &Note) {
     match note {
         Note::Quarantined(instance) => {
-            tracing::warn!(%instance, "a container that this agent made is unknown to the cluster; it is left alone (`ekiden orphan list`)");
+            tracing::warn!(%instance, "found an orphaned container that the cluster does not know; leaving it alone (see `ekiden \
+                     orphan list`)");
         }
         Note::Outdated { generation, known } => {
             tracing::error!(
                 generation,
                 known,
-                "a control plane with an older state is not obeyed (restored from a backup?)"
+                "ignoring a control plane with older state (restored from a backup?)"
             );
         }
         Note::Stuck { instance, message } => {
-            tracing::warn!(%instance, reason = message, "the container cannot be ended or removed; trying again");
+            tracing::warn!(%instance, reason = message, "cannot stop or remove the container; retrying");
         }
         Note::NotKept { instance, message } => {
-            tracing::warn!(%instance, reason = message, "not all that it left behind when it ended could be kept");
+            tracing::warn!(%instance, reason = message, "could not save all failure diagnostics");
         }
         Note::NotDestroyed { reservation, message } => {
-            tracing::warn!(%reservation, reason = message, "its volumes cannot be destroyed; trying again");
+            tracing::warn!(%reservation, reason = message, "cannot destroy volumes; retrying");
         }
         Note::Again { instance, app } => {
-            tracing::warn!(%instance, %app, "started again: no member answers that could replace it");
+            tracing::warn!(%instance, %app, "restarted locally: no server is available to replace the instance");
         }
         Note::Ended { instance, end, .. } => tracing::info!(%instance, kind = ?end.kind, reason = end.message, "ended"),
     }
 }
 
-/// Hands the engine's events on as hints, for ever.
+/// Forwards Docker events to the loop, resubscribing as needed.
 pub(crate) async fn watch_docker(
     docker: Docker,
     mut cluster: watch::Receiver<Option<ClusterId>>,
@@ -502,15 +503,15 @@ pub(crate) async fn watch_docker(
     }
 }
 
-/// Asks the engine what it is until it answers; the description then says so at the next connection.
+/// Polls Docker until it responds, then adds its version to the node description for the next connection.
 pub(crate) async fn describe_docker(docker: Docker, description: watch::Sender<model::NodeDescription>) {
     loop {
         match docker.about().await {
             Ok(about) => {
-                tracing::info!(version = about.version, "found Docker");
+                tracing::info!(version = about.version, "connected to Docker");
                 if !about.live_restore {
                     tracing::warn!(
-                        "Docker's live-restore is off: every container ends when the engine stops. Set \
+                        "Docker's live-restore is disabled, so all containers stop when the daemon does. Set \
                          \"live-restore\": true in /etc/docker/daemon.json"
                     );
                 }
@@ -521,7 +522,7 @@ pub(crate) async fn describe_docker(docker: Docker, description: watch::Sender<m
                 return;
             }
             Err(error) => {
-                tracing::warn!(%error, "Docker does not answer yet");
+                tracing::warn!(%error, "Docker is not responding yet");
                 sleep(Duration::from_secs(5)).await;
             }
         }

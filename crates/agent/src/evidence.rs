@@ -1,8 +1,8 @@
-//! What instances that ended left behind, on the node's disk, for as long as the operator says.
+//! Stores the failure diagnostics of exited instances on the node's disk.
 //!
-//! `evidence/<app>/<instance>.json` below the agent's directory, the app's path with `_` for `/`: one file for each
-//! instance, whole or not there. The newest of an app stays in any case; the others go when they are too old, and the
-//! oldest when there is too much of one app.
+//! Each instance has one atomically written file, `evidence/<app>/<instance>.json` in the data directory, with `_` for
+//! `/` in the app's path. Files are removed when they expire, and oldest first when an app exceeds its size limit. The
+//! size limit never removes an app's newest file.
 
 use crate::config::EvidenceConfig;
 use crate::docker::{Docker, Error as DockerError, LogFile, Remain, Remains};
@@ -20,13 +20,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-/// Where it is, below the agent's directory.
+/// The subdirectory of the data directory.
 const EVIDENCE: &str = "evidence";
 
-/// From one look for what is too old to the next.
+/// The interval between scans for expired files.
 const TIDY_EVERY: Duration = Duration::from_hours(1);
 
-/// The evidence on the node. Clones share it.
+/// The node's diagnostics store. Clones share it.
 #[derive(Clone, Debug)]
 pub(crate) struct Archive {
     root: PathBuf,
@@ -36,7 +36,7 @@ pub(crate) struct Archive {
     shelf: Shelf,
 }
 
-/// Who ended.
+/// An exited instance.
 #[derive(Clone, Debug)]
 pub(crate) struct Ended {
     pub(crate) instance: InstanceId,
@@ -45,7 +45,7 @@ pub(crate) struct Ended {
     pub(crate) health: Option<HealthAnswer>,
 }
 
-/// A file's content.
+/// The file format.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Record<'a> {
@@ -95,12 +95,12 @@ struct HealthRecord<'a> {
 }
 
 impl Archive {
-    /// Below this directory, which exists.
+    /// `dir` must exist.
     pub(crate) fn new(dir: &Path, node: NodeId, config: EvidenceConfig, hands: Hands, shelf: Shelf) -> Self {
         Self { root: dir.join(EVIDENCE), node, config, hands, shelf }
     }
 
-    /// Keeps what an instance that ended left behind.
+    /// Collects and saves an exited instance's diagnostics.
     pub(crate) async fn keep(&self, docker: &Docker, ended: Ended) -> Keeping {
         let remains = match docker.remains(ended.instance).await {
             Ok(Some(remains)) => remains,
@@ -111,9 +111,9 @@ impl Archive {
             }
         };
         let evidence = Arc::new(short(&remains, ended.health.clone()));
-        // An engine that says no, as one whose log driver cannot be read, says so again.
+        // Only an unavailable daemon is worth a retry. A rejection, as from an unreadable log driver, would repeat.
         let unread = remains.containers.iter().find_map(|it| match &it.lines {
-            Err(DockerError::Away(message)) => Some(format!("its log cannot be read: {message}")),
+            Err(DockerError::Away(message)) => Some(format!("cannot read its log: {message}")),
             _ => None,
         });
         let logs = remains.containers.iter().map(|it| LogFile {
@@ -162,7 +162,7 @@ impl Archive {
         Ok(())
     }
 
-    /// Removes what is too old, now and from time to time, for ever.
+    /// Removes expired files periodically. Never returns.
     pub(crate) async fn tidy(self) {
         loop {
             let archive = self.clone();
@@ -174,12 +174,12 @@ impl Archive {
     fn tidy_all(&self, now: SystemTime) {
         for app in fs::read_dir(&self.root).into_iter().flatten().flatten() {
             self.tidy_app(&app.path(), now);
-            // Only one that is empty goes.
+            // Succeeds only if the directory is empty.
             let _ = fs::remove_dir(app.path());
         }
     }
 
-    /// Removes what is too old or too much of one app.
+    /// Enforces the age and size limits for one app.
     fn tidy_app(&self, dir: &Path, now: SystemTime) {
         let entries = fs::read_dir(dir).into_iter().flatten().flatten();
         let mut files: Vec<(SystemTime, u64, PathBuf)> = entries
@@ -194,7 +194,7 @@ impl Archive {
             bytes += len;
             let is_old = now.duration_since(*written_at).is_ok_and(|it| it > self.config.keep);
             if is_old || n > 0 && bytes > self.config.app_bytes {
-                // Tried again with the next.
+                // A failure is retried on the next pass.
                 let _ = fs::remove_file(path);
             }
         }
@@ -219,13 +219,13 @@ fn line_record(it: &LogLine) -> LineRecord<'_> {
     LineRecord { at: &it.at, stream: it.stream.name(), text: &it.text }
 }
 
-/// What the cluster is to know: of a pod, what the container left behind that ended first.
+/// Returns the summary for the control plane. For a pod, it covers the container that exited first.
 fn short(remains: &Remains, health: Option<HealthAnswer>) -> Evidence {
     let Remains { exit: Exit { code, out_of_memory, error, container, .. }, containers } = remains;
     let first = containers.iter().find(|it| it.name == *container);
     let (lines, missing) = match first.map(|it| &it.lines) {
         Some(Ok(lines)) => (lines.clone(), String::new()),
-        Some(Err(error)) => (Vec::new(), format!("its log cannot be read: {error}")),
+        Some(Err(error)) => (Vec::new(), format!("cannot read its log: {error}")),
         None => (Vec::new(), String::new()),
     };
     Evidence {
@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_has_all_that_was_left_behind() {
+    fn file_contains_all_diagnostics() {
         let dir = tempfile::tempdir().unwrap();
         archive(dir.path(), 1 << 20).write(&ended(1), &remains()).unwrap();
         let file = dir.path().join(format!("evidence/pay_api/{}.json", ended(1).instance));
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_old_or_too_much_goes_and_the_newest_stays() {
+    fn prunes_by_age_and_size_keeping_newest() {
         let dir = tempfile::tempdir().unwrap();
         let (large, small) = (archive(dir.path(), 1 << 20), archive(dir.path(), 1));
         for n in 0..5 {
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_that_does_not_take_it_is_named() {
+    fn write_error_names_the_path() {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join(EVIDENCE), "in the way").unwrap();
         let (path, _) = archive(dir.path(), 1 << 20).write(&ended(1), &remains()).unwrap_err();

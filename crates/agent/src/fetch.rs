@@ -1,8 +1,8 @@
-//! Files that are there before an instance starts: fetched, unpacked, put into its sandbox.
+//! Fetches and unpacks files into an instance's sandbox before it starts.
 //!
-//! The agent is root and what it fetches comes from users, so it fetches nothing unless the operator says so, only from
-//! where the operator says, and unpacks with its own hands: nothing lands outside of the sandbox, nothing is special,
-//! nothing is larger than allowed (SEC-6, SEC-7; `docs/decisions/0012-fetch.md`).
+//! The agent runs as root and users choose the URIs. So fetching is off by default and limited to sources that the
+//! operator allows. The agent does its own unpacking, which rejects paths outside the sandbox, special files and
+//! oversized content.
 
 mod archive;
 mod cache;
@@ -32,71 +32,71 @@ use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_util::sync::CancellationToken;
 use url::{Position, Url};
 
-/// No more redirects are followed, and each is checked as the first address was.
+/// Maximum redirects. Each is checked like the original URL.
 const MAX_REDIRECTS: usize = 5;
 
-/// From one word on the progress of a long download to the next.
+/// The interval between progress reports.
 const TELL_EVERY: Duration = Duration::from_secs(10);
 
-/// A download is written in pieces of this size: few enough that a thread for each costs nothing.
+/// Downloads are written in chunks of this size, so that the cost of a blocking task per chunk is negligible.
 const PIECE_BYTES: usize = 1 << 20;
 
-/// `O_NONBLOCK`: opening a pipe does not wait for who writes into it.
+/// `O_NONBLOCK`, so that opening a FIFO does not wait for a writer.
 const NONBLOCK: i32 = 0o4000;
 
 /// Why a file could not be fetched.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    /// The operator does not allow it, or it is malformed.
+    /// The URI is malformed or not allowed.
     #[error(transparent)]
     Rule(#[from] rules::Error),
-    /// The server did not give it.
+    /// The download failed.
     #[error("cannot fetch {uri}: {problem}")]
     Download {
-        /// What, without its query.
+        /// The URI, without its query.
         uri: String,
-        /// Why.
+        /// The reason.
         problem: String,
     },
-    /// It could not be put into the sandbox.
+    /// The file could not be unpacked into the sandbox.
     #[error("cannot unpack {uri}: {source}")]
     Unpack {
-        /// What, without its query.
+        /// The URI, without its query.
         uri: String,
-        /// Why.
+        /// The underlying error.
         source: archive::Error,
     },
-    /// A file of the node could not be used.
-    #[error("cannot use {}: {source}", path.display())]
+    /// A local file operation failed.
+    #[error("cannot access {}: {source}", path.display())]
     Io {
-        /// Which one.
+        /// The path.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: io::Error,
     },
     /// An instance's directories could not be used.
     #[error(transparent)]
     Dirs(crate::dirs::Error),
-    /// It was called off.
-    #[error("the start was called off")]
+    /// The start was cancelled.
+    #[error("the start was cancelled")]
     CalledOff,
 }
 
-/// Fetches. Clones share everything.
+/// Fetches files. Clones share state.
 #[derive(Clone, Debug)]
 pub(crate) struct Fetcher {
     config: Arc<FetchConfig>,
     proxies: Arc<Proxies>,
     dirs: Dirs,
-    /// Host name or address under which others reach the node.
+    /// The node's advertised host name or address.
     reached_at: String,
-    /// For what takes milliseconds.
+    /// The pool for short disk operations.
     hands: Hands,
-    /// For what may take as long as the operator allows.
+    /// The pool for work that may last until the fetch timeout.
     file_hands: Hands,
 }
 
-/// What one start may use up, and who hears of it.
+/// The instance being started, with its cancellation token and progress callback.
 pub(crate) struct Start<'a> {
     pub(crate) instance: InstanceId,
     pub(crate) abandoned: &'a CancellationToken,
@@ -104,18 +104,17 @@ pub(crate) struct Start<'a> {
 }
 
 impl Fetcher {
-    /// One that keeps to these rules.
     pub(crate) fn new(config: FetchConfig, dirs: Dirs, reached_at: &str, hands: Hands, file_hands: Hands) -> Self {
         let proxies = Arc::new(Proxies::from_env());
         Self { config: Arc::new(config), proxies, dirs, reached_at: reached_at.to_owned(), hands, file_hands }
     }
 
-    /// Fetches everything into the sandboxes, which exist. What is allowed for one instance is for all of it together.
+    /// Fetches all files into existing sandboxes. The size and time limits apply to the instance as a whole.
     pub(crate) async fn fetch_all(&self, sandboxes: &[(PathBuf, &[Fetch])], start: &Start<'_>) -> Result<(), Error> {
         let deadline = Instant::now() + self.config.timeout;
         let mut limits =
             Limits { bytes_left: self.config.max_bytes, deadline, called_off: start.abandoned.child_token() };
-        // Whoever waits no longer must not leave a thread that goes on unpacking.
+        // Stop the unpacking thread if this future is dropped.
         let _call_off = limits.called_off.clone().drop_guard();
         for (sandbox, fetches) in sandboxes {
             for fetch in *fetches {
@@ -179,7 +178,7 @@ impl Fetcher {
         }
     }
 
-    /// Does this where it may wait for a disk.
+    /// Runs disk work on the blocking pool.
     async fn at_hand<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> Result<T, Error> + Send + 'static,
@@ -187,15 +186,15 @@ impl Fetcher {
         self.hands.run(work).await.unwrap_or(Err(Error::CalledOff))
     }
 
-    /// A file of the node, if it really is below an allowed directory, and a plain one. What is checked is what was
-    /// opened, not what the path led to a moment before.
+    /// Opens a regular file under an allowed directory. Checks the opened descriptor rather than the path, to avoid
+    /// races.
     fn open(&self, path: &Path) -> Result<File, Error> {
         let io = |source| Error::Io { path: path.to_owned(), source };
         let file = File::options().read(true).custom_flags(NONBLOCK).open(path).map_err(io)?;
         let real = fs::read_link(format!("/proc/self/fd/{}", std::os::fd::AsRawFd::as_raw_fd(&file))).map_err(io)?;
         rules::file_allowed(&self.config, path, &real)?;
         if !file.metadata().map_err(io)?.is_file() {
-            return Err(io(io::Error::other("it is no plain file")));
+            return Err(io(io::Error::other("not a regular file")));
         }
         Ok(file)
     }
@@ -207,7 +206,7 @@ impl Fetcher {
         let work = tokio::time::timeout(left, self.follow(url, to, limits.bytes_left, start));
         match start.abandoned.run_until_cancelled(work).await {
             None => Err(Error::CalledOff),
-            Some(Err(_)) => Err(failed(format!("it took longer than {} s", self.config.timeout.as_secs()))),
+            Some(Err(_)) => Err(failed(format!("timed out after {} s", self.config.timeout.as_secs()))),
             Some(Ok(result)) => result,
         }
     }
@@ -220,19 +219,19 @@ impl Fetcher {
             if answer.status.is_redirection() {
                 let to = answer.headers.get(LOCATION).and_then(|it| it.to_str().ok());
                 let to = to.and_then(|it| url.join(it).ok());
-                let to = to.ok_or_else(|| failed(format!("answered {} without a place to go", answer.status)))?;
+                let to = to.ok_or_else(|| failed(format!("the server returned {} without a valid Location header", answer.status)))?;
                 url = rules::redirect(&self.config, to)?;
                 continue;
             }
             if !answer.status.is_success() {
-                return Err(failed(format!("answered {}", answer.status)));
+                return Err(failed(format!("the server returned {}", answer.status)));
             }
             return self.receive(answer, to, max_bytes, &shown, start).await;
         }
-        Err(Error::Download { uri: rules::shown(url.as_str()), problem: "it redirects too often".to_owned() })
+        Err(Error::Download { uri: rules::shown(url.as_str()), problem: "too many redirects".to_owned() })
     }
 
-    /// Writes an answer's body into a file, piece by piece.
+    /// Streams a response body to a file.
     async fn receive(
         &self,
         mut answer: web::Answer,
@@ -242,7 +241,7 @@ impl Fetcher {
         start: &Start<'_>,
     ) -> Result<(), Error> {
         let failed = |problem: String| Error::Download { uri: uri.to_owned(), problem };
-        let too_large = || failed(format!("it has more than the {max_bytes} bytes that are left for this instance"));
+        let too_large = || failed(format!("the file exceeds the {max_bytes} bytes left for this instance"));
         let announced = answer.headers.get(CONTENT_LENGTH).and_then(|it| it.to_str().ok()?.parse::<u64>().ok());
         if announced.is_some_and(|it| it > max_bytes) {
             return Err(too_large());
@@ -278,8 +277,8 @@ impl Fetcher {
         }
     }
 
-    /// Asks a server where its name was seen to lead, and nowhere else: the name is resolved once, so that it cannot mean
-    /// something else a moment later.
+    /// Sends a request to the addresses that passed the checks. The name is resolved only once, to prevent DNS
+    /// rebinding.
     async fn ask(&self, url: &Url) -> Result<web::Answer, Error> {
         let shown = rules::shown(url.as_str());
         let failed = |problem: String| Error::Download { uri: shown.clone(), problem };
@@ -290,7 +289,7 @@ impl Fetcher {
         let found = tokio::net::lookup_host((bare, port)).await;
         let note = if proxy.is_some() { " (the node must resolve the name even when it uses a proxy)" } else { "" };
         let addresses: Vec<SocketAddr> = found.map_err(|it| failed(format!("{host}: {it}{note}")))?.collect();
-        // Looked at anew: addresses come and go.
+        // Read on each request, because addresses can change.
         let own = rules::Own::now(&self.reached_at);
         for address in &addresses {
             rules::address_allowed(&self.config, url, address.ip(), &own)?;
@@ -305,7 +304,7 @@ impl Fetcher {
         let answer = async {
             let stream = Box::pin(dial::connect(&addresses, proxy, &self.proxies)).await;
             let stream = stream.map_err(|it| format!("cannot connect to {host}:{port}: {it}"))?;
-            // A handshake takes as much room as all the rest of a start.
+            // Boxed, because the TLS handshake future is as large as the rest of a start.
             Box::pin(web::get(stream, &question)).await.map_err(|it| with_causes(&it))
         };
         answer.await.map_err(failed)
@@ -317,16 +316,16 @@ impl Fetcher {
     }
 }
 
-/// The CAs of a file. It is read again for each download, so that it can be exchanged while the agent runs.
+/// Reads a CA file. Called for each download, so that the file can be replaced without a restart.
 pub(crate) fn authorities(file: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
     let of_file = |problem: String| format!("{}: {problem}", file.display());
     let pem = fs::read(file).map_err(|it| of_file(it.to_string()))?;
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&pem).collect();
     let found = found.map_err(|it| of_file(it.to_string()))?;
-    if found.is_empty() { Err(of_file("there is no certificate in it".to_owned())) } else { Ok(found) }
+    if found.is_empty() { Err(of_file("the file contains no certificate".to_owned())) } else { Ok(found) }
 }
 
-/// Copies at most so much.
+/// Copies data within the size and time limits.
 fn copy(from: &mut dyn Read, to: &mut dyn Write, limits: &mut Limits) -> Result<u64, archive::Error> {
     let mut buffer = vec![0; 64 << 10];
     let mut copied = 0;

@@ -1,7 +1,7 @@
-//! Work that waits for a disk: on threads of its own, so that whatever hangs there stops neither probes nor reports.
+//! Bounded thread pools for blocking disk work, so that a hung disk cannot stall probes or reports.
 //!
-//! There are so many hands for each kind of work; what finds none free waits for its turn. The node says so when its
-//! hands are tied: an instance more would only wait with the others.
+//! Each kind of work has its own pool, and excess work queues. The node reports a stalled pool, because a new instance
+//! would only join the queue.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::{Semaphore, oneshot};
 
-/// Hands for one kind of work. Clones share them.
+/// A pool for one kind of blocking work. Clones share it.
 #[derive(Clone, Debug)]
 pub(crate) struct Hands {
     inner: Arc<Inner>,
@@ -17,11 +17,11 @@ pub(crate) struct Hands {
 
 #[derive(Debug)]
 struct Inner {
-    /// What it is that they do, as in `they are busy with ...`.
+    /// What the pool works on, as a noun for messages.
     work: &'static str,
     n: usize,
     turns: Semaphore,
-    /// Work that takes longer hangs.
+    /// Work that takes longer counts as hung.
     patience: Duration,
     next: AtomicU64,
     busy: Mutex<Busy>,
@@ -33,41 +33,40 @@ struct Busy {
     working: BTreeMap<u64, Instant>,
 }
 
-/// Whoever did the work is gone, without a result.
+/// The worker thread exited without a result.
 #[derive(Debug, thiserror::Error)]
-#[error("the work came to nothing")]
+#[error("the worker thread failed")]
 pub(crate) struct Dropped;
 
 impl Hands {
-    /// So many hands. `work` is what they are busy with; it hangs if it takes longer than `patience`.
+    /// Creates a pool of `n` threads. `work` names it in messages, and work counts as hung after `patience`.
     pub(crate) fn new(n: usize, work: &'static str, patience: Duration) -> Self {
         let (turns, next, busy) = (Semaphore::new(n), AtomicU64::new(0), Mutex::default());
         Self { inner: Arc::new(Inner { work, n, turns, patience, next, busy }) }
     }
 
-    /// Hands for the directories of instances. Each takes milliseconds on a disk that answers.
+    /// Creates the pool for instance directories, where each operation should take milliseconds.
     pub(crate) fn for_directories() -> Self {
         Self::new(4, "directories", Duration::from_secs(10))
     }
 
-    /// Hands for large files. How long one may take the operator says; who waits for a hand for half a minute waits
-    /// for a node that has too much to do.
+    /// Creates the pool for large files, with the operator's fetch timeout.
     pub(crate) fn for_files(patience: Duration) -> Self {
-        Self::new(4, "files that are fetched", patience)
+        Self::new(4, "fetched files", patience)
     }
 
-    /// Hands for the data of apps. However long that takes, it keeps nobody else from anything.
+    /// Creates the pool for app data, whose long operations block nothing else.
     pub(crate) fn for_data() -> Self {
-        Self::new(4, "data of apps", Duration::from_hours(24))
+        Self::new(4, "app data", Duration::from_hours(24))
     }
 
-    /// Does this on a thread of its own as soon as there is a hand for it.
+    /// Runs `work` on a new thread once a slot is free.
     pub(crate) async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, Dropped> {
         let number = self.inner.next.fetch_add(1, Ordering::Relaxed);
         self.lock().waiting.insert(number, Instant::now());
         let waits = Waits { hands: self, number };
         let turn = self.inner.turns.acquire().await.map_err(|_| Dropped)?;
-        // The thread gives it back, whoever still waits for the result by then.
+        // The thread returns the permit, even if the caller is cancelled.
         turn.forget();
         drop(waits);
         self.lock().working.insert(number, Instant::now());
@@ -82,20 +81,20 @@ impl Hands {
         result.await.map_err(|_| Dropped)
     }
 
-    /// Why an instance more would only wait, if it would.
+    /// Returns why the pool is stalled, if it is.
     pub(crate) fn tied(&self) -> Option<String> {
-        /// Others wait for so long at most where all goes well.
+        /// A longer wait in the queue means that the node is overloaded.
         const TURN_WITHIN: Duration = Duration::from_secs(30);
         let Inner { work, n, patience, .. } = &*self.inner;
         let busy = self.lock();
         let oldest = |of: &BTreeMap<u64, Instant>| of.values().next().map(Instant::elapsed);
         let working = oldest(&busy.working).unwrap_or_default();
         if working > *patience {
-            return Some(format!("the disk does not answer: {work} have taken {} s so far", working.as_secs()));
+            return Some(format!("the disk is unresponsive: work on {work} has taken {} s so far", working.as_secs()));
         }
         let waiting = oldest(&busy.waiting).filter(|it| *it > TURN_WITHIN)?;
         let (n_waiting, for_s) = (busy.waiting.len(), waiting.as_secs());
-        Some(format!("{n_waiting} wait for {work}, the first for {for_s} s: {n} others are at it, as many as may be"))
+        Some(format!("{n_waiting} operations on {work} are queued, the oldest for {for_s} s: all {n} threads are busy"))
     }
 
     fn lock(&self) -> MutexGuard<'_, Busy> {
@@ -103,7 +102,7 @@ impl Hands {
     }
 }
 
-/// Somebody waits for a turn; or does not any more.
+/// Removes a queue entry on drop.
 struct Waits<'a> {
     hands: &'a Hands,
     number: u64,
@@ -115,7 +114,7 @@ impl Drop for Waits<'_> {
     }
 }
 
-/// A hand is busy.
+/// Frees a slot on drop.
 struct AtWork {
     hands: Hands,
     number: u64,
@@ -134,7 +133,7 @@ mod tests {
     use std::sync::mpsc;
 
     #[tokio::test]
-    async fn work_that_hangs_holds_its_own_kind_up_and_says_so() {
+    async fn hung_work_stalls_only_its_own_pool() {
         let slow = Hands::new(2, "files", Duration::ZERO);
         let other = Hands::new(2, "directories", Duration::from_secs(10));
         let (go_on, hangs) = mpsc::channel::<()>();
@@ -152,13 +151,13 @@ mod tests {
             tokio::task::yield_now().await;
         }
         assert!(
-            slow.tied().unwrap().starts_with("the disk does not answer: files have taken 0 s"),
+            slow.tied().unwrap().starts_with("the disk is unresponsive: work on files has taken 0 s"),
             "{:?}",
             slow.tied()
         );
-        assert_eq!(other.run(|| 7).await.unwrap(), 7, "others have their hands free");
+        assert_eq!(other.run(|| 7).await.unwrap(), 7, "other pools are unaffected");
         assert_eq!(other.tied(), None);
-        // Who asks the runtime for a thread, such as whoever looks a name up, gets one.
+        // Tokio's own blocking pool, which DNS lookups use, is unaffected too.
         assert_eq!(tokio::task::spawn_blocking(|| 8).await.unwrap(), 8);
         for _ in 0..16 {
             go_on.send(()).unwrap();
@@ -170,7 +169,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_waits_no_longer_frees_its_place_and_not_the_hand() {
+    async fn cancelling_frees_queue_entry_but_not_running_slot() {
         let hands = Hands::new(1, "files", Duration::from_mins(1));
         let (go_on, hangs) = mpsc::channel::<()>();
         let first = tokio::spawn({
@@ -192,7 +191,7 @@ mod tests {
         assert!(hands.lock().waiting.is_empty());
         first.abort();
         assert!(first.await.is_err());
-        assert_eq!(hands.inner.turns.available_permits(), 0, "the work goes on");
+        assert_eq!(hands.inner.turns.available_permits(), 0, "the work is still running");
         go_on.send(()).unwrap();
         hands.run(|| ()).await.unwrap();
         assert_eq!(hands.inner.turns.available_permits(), 1);

@@ -85,7 +85,7 @@ impl ImageGc {
         }
     }
 
-    /// The images that kept versions need, or `None` if no server can confirm them with the leader.
+    /// Returns the images that retained versions need, or `None` if no server can confirm them with the leader.
     async fn needed(&self, request: &NeededImagesRequest) -> Option<BTreeSet<String>> {
         let servers = members::servers(&self.known.borrow().members, &self.servers);
         for server in servers {

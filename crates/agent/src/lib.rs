@@ -1,32 +1,32 @@
-//! One machine's agent: keeps its Docker engine as the cluster assigned, asks its instances whether they are
-//! healthy, tells its Consul agent which of them serve, and reports what it sees.
+//! The node agent. It runs the assigned containers in Docker, checks their health, registers healthy ones in Consul,
+//! and reports to the control plane.
 //!
-//! What to do is decided in [`agent_core`], pure; here it is done.
+//! The pure state machine in [`agent_core`] makes the decisions; this crate performs the I/O.
 //!
-//! | read | to learn |
+//! | Module | Purpose |
 //! |---|---|
-//! | [`config`] | what an operator says |
-//! | `driver` | the loop: events in, [`agent_core::Output`]s performed |
-//! | `line` | the line to the control plane |
-//! | `answer` | what members ask beside that |
-//! | `members` | where the members are, as they say |
-//! | `renewal` | that members go on knowing it |
-//! | `logs` | what containers wrote: where it is found, how long it is kept, who is told |
-//! | `stats` | what instances use |
-//! | `docker`, `docker/spec` | what the engine is asked; what a container is made of |
-//! | `disk`, `image_gc` | how full Docker's disks are; removal of unused images |
-//! | `dirs` | the instances' directories: sandboxes, persistent volumes |
-//! | `data` | snapshots of data, and volumes that begin with them |
-//! | `fetch` | files that are there before an instance starts |
-//! | `evidence` | what instances that ended left behind |
-//! | `hands` | what waits for a disk, and what says so |
-//! | `probe` | health checks and readiness checks |
-//! | `web` | one question by HTTP, for the two above |
-//! | `processes` | processes of the machine: those that checks leave, and who listens where |
-//! | [`consul`] | the node's Consul agent |
-//! | `state` | what outlives a restart |
+//! | [`config`] | configuration |
+//! | `driver` | the event loop, which performs each [`agent_core::Output`] |
+//! | `connection` | the connection to the control plane |
+//! | `query_handler` | queries from servers |
+//! | `known_servers` | the server addresses that the cluster reports |
+//! | `renewal` | certificate renewal |
+//! | `logs` | reading, retaining and serving container logs |
+//! | `stats` | resource usage |
+//! | `docker`, `docker/spec` | the Docker client; container definitions |
+//! | `disk`, `image_gc` | Docker's disk usage; removal of unused images |
+//! | `dirs` | sandboxes and persistent volumes |
+//! | `data` | taking and restoring data snapshots |
+//! | `fetch` | files fetched before an instance starts |
+//! | `diagnostics` | failure diagnostics |
+//! | `blocking_pool` | thread pools for disk work |
+//! | `probe` | health and readiness checks |
+//! | `http_client` | single HTTP requests for probes and fetches |
+//! | `processes` | host processes: leftovers of checks, and listening ports |
+//! | [`consul`] | service registration |
+//! | `state` | state that survives a restart |
 //!
-//! A restart of the agent, or its end, leaves every container running.
+//! Containers keep running when the agent stops or restarts.
 
 mod answer;
 mod capture;
@@ -94,31 +94,31 @@ use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-/// Why an agent cannot run.
+/// Why an agent cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Its directory cannot be used.
+    /// The data directory is unusable.
     #[error(transparent)]
     State(#[from] StateError),
-    /// It has the certificate of somebody else.
-    #[error("the certificate is for {0}, which is no agent")]
+    /// The certificate is not an agent's.
+    #[error("the certificate is for {0}, which is not an agent")]
     NoAgent(Role),
-    /// What it says of its node no member would take.
+    /// The node description is invalid.
     #[error("{0}")]
     Description(String),
-    /// The Consul agent's address or certificates cannot be used.
+    /// The Consul address or certificates are unusable.
     #[error("consul: {0}")]
     Consul(#[from] consul::Error),
-    /// Its metrics are registered already.
+    /// The metrics are already registered.
     #[error("cannot register metrics")]
     Metrics(#[from] prometheus::Error),
 }
 
-/// Runs an agent until `shutdown`; members know it by `identity`, and its metrics go into `registry`. Neither Docker nor Consul nor a member needs to be
-/// there: each is found when it is.
+/// Runs an agent until `shutdown`. It authenticates with `identity` and registers its metrics in `registry`. Docker,
+/// Consul and the servers need not be up yet.
 ///
 /// # Errors
-/// At the start only.
+/// Fails only during startup.
 pub async fn run(
     config: Config,
     identity: Identity,
@@ -174,7 +174,7 @@ pub async fn run(
     if let Some(reason) = description.objection() {
         return Err(Error::Description(reason));
     }
-    tracing::info!(node = %config.name, address = config.address, dir = %config.data_dir.display(), "agent starts");
+    tracing::info!(node = %config.name, address = config.address, dir = %config.data_dir.display(), "agent starting");
 
     let (events, inbox) = mpsc::unbounded_channel();
     let (cluster, watched_cluster) = watch::channel(agent.cluster());
@@ -254,13 +254,13 @@ pub async fn run(
         meter,
         hands,
         file_hands,
-        // One file, written whole: one at a time.
-        keeping: Hands::new(1, "what was assigned", Duration::from_secs(10)),
+        // A single thread, because every save rewrites the same file.
+        keeping: Hands::new(1, "saved assignments", Duration::from_secs(10)),
         is_keeping: false,
         is_tied: false,
     };
     driver.run(shutdown).await;
     tasks.shutdown().await;
-    tracing::info!("agent ends; its containers go on");
+    tracing::info!("agent stopped; its containers keep running");
     Ok(())
 }

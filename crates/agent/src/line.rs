@@ -1,5 +1,5 @@
-//! The line to the control plane: dials one member after the other until one leads, and dials anew whenever the line
-//! breaks. Nothing on the node depends on it.
+//! The connection to the control plane. Tries each server until it finds the leader, and reconnects on failure.
+//! Containers do not depend on it.
 
 use crate::answer::Answerer;
 use crate::driver::{Event, Pulse};
@@ -18,10 +18,10 @@ use tokio::time::{Instant, Sleep, interval, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-/// An agent whose loop stands still for so long says so: its word that it is alive is worth nothing any more.
+/// After its event loop stalls this long, the agent reports itself as degraded, since heartbeats alone would mislead.
 const STANDS_STILL_FOR: Duration = Duration::from_secs(10);
 
-/// What is said of the node at each connection; versions become known later than the rest.
+/// The node description sent on each connection. Version information is added after startup.
 pub(crate) type Description = watch::Receiver<NodeDescription>;
 
 /// Why a connection ended.
@@ -31,11 +31,11 @@ enum Ended {
     Connect(String),
     #[error("{}", with_cause(.0))]
     Broken(#[from] link::Error),
-    #[error("the member was silent for too long")]
+    #[error("the server timed out")]
     Silent,
-    #[error("the agent gave it up")]
+    #[error("closed by the agent")]
     GivenUp,
-    #[error("the member does not lead")]
+    #[error("the server is not the leader")]
     Elsewhere(Option<String>),
     #[error("{0}")]
     Refused(String),
@@ -48,33 +48,33 @@ fn with_cause(error: &link::Error) -> String {
     }
 }
 
-/// This process, among all that may live by the directory's identity.
+/// Distinguishes this process from others that may use the same agent ID.
 struct Life {
     drawn: u64,
-    /// A leader has taken it in.
+    /// Whether a leader has accepted this process.
     taken_in: bool,
-    /// A line that is silent, a detour or given up, till another one stands. What it carries still says that the agent
-    /// lives: to connect anew takes long where packets are lost, longer than a node may be silent.
+    /// The writer of a timed-out, relayed or closed connection. It keeps sending heartbeats until a new connection is
+    /// up, because under packet loss reconnecting can outlast the heartbeat timeout.
     old_line: Option<AbortOnDropHandle<Ended>>,
 }
 
-/// Who dials, and what it says.
+/// Maintains the connection to the control plane.
 pub(crate) struct Line {
     pub(crate) identity: Identity,
     pub(crate) servers: Vec<String>,
-    /// What the cluster says of itself.
+    /// The servers and CAs that the cluster reports.
     pub(crate) known: watch::Sender<Known>,
     pub(crate) description: Description,
     pub(crate) cluster: watch::Receiver<Option<ClusterId>>,
     pub(crate) events: mpsc::UnboundedSender<Event>,
-    /// How the agent's loop is.
+    /// The event loop's liveness signal.
     pub(crate) pulse: watch::Receiver<Pulse>,
-    /// Answers what members ask.
+    /// Serves queries from servers.
     pub(crate) answerer: Answerer,
 }
 
 impl Line {
-    /// Dials for ever; the caller drops it.
+    /// Connects and reconnects until dropped.
     pub(crate) async fn dial(self) {
         let mut life = Life { drawn: draw(), taken_in: false, old_line: None };
         let mut dialer = Dialer::new(self.servers.clone(), self.description.borrow().agent);
@@ -103,12 +103,12 @@ impl Line {
                 Ended::Connect(_) | Ended::Broken(_) | Ended::Silent | Ended::GivenUp => How::Unreachable,
             };
             let pause = dialer.ended(&call, how, took_ms);
-            // Every member in turn, and the same words once.
+            // Warn only after trying every server, and once per distinct error.
             if words != last_words && dialer.failures() as usize > dialer.n_servers() {
                 tracing::warn!(
                     server = call.server,
                     reason = words,
-                    "no member has taken this agent in; containers are left as they are"
+                    "no server has accepted this agent; containers are left unchanged"
                 );
                 last_words = words;
             }
@@ -116,7 +116,7 @@ impl Line {
         }
     }
 
-    /// One connection, from its greeting to its end; and whether it served.
+    /// Runs one connection. Returns why it ended and whether the agent was accepted.
     async fn connect(&self, call: &mut Call, dialer: &mut Dialer, life: &mut Life) -> (Ended, bool) {
         let (link, served, told) = match self.greet(call, dialer, life).await {
             Ok(it) => it,
@@ -124,7 +124,7 @@ impl Line {
         };
         (life.taken_in, life.old_line) = (true, None);
         let pace = dialer.pace();
-        tracing::info!(server = call.server, cluster = %served, relayed = call.instead_of.is_some(), "taken in by the leader");
+        tracing::info!(server = call.server, cluster = %served, relayed = call.instead_of.is_some(), "connected to the leader");
         let (sender, receiver) = link.split();
         let (outbox, letters) = mpsc::unbounded_channel();
         if self.events.send(Event::Connected { cluster: served, outbox }).is_err() {
@@ -149,12 +149,12 @@ impl Line {
                 ended
             }
         };
-        tracing::info!(server = call.server, reason = %ended, "the line to the leader ended");
+        tracing::info!(server = call.server, reason = %ended, "disconnected from the leader");
         let _ = self.events.send(Event::Input(Input::Disconnected));
         (ended, true)
     }
 
-    /// Waits until a leader can be reached that could not be.
+    /// Waits until the leader is directly reachable again.
     async fn reach(&self, leader: String, pace: Pace) -> String {
         loop {
             sleep(Duration::from_millis(DETOUR_MS)).await;
@@ -165,7 +165,7 @@ impl Line {
         }
     }
 
-    /// Introduces the agent; returns who took it in, and whether its pace was told.
+    /// Performs the handshake. Returns the connection, the cluster ID and whether the server sent heartbeat timings.
     async fn greet(
         &self,
         call: &mut Call,
@@ -174,7 +174,7 @@ impl Line {
     ) -> Result<(Link<Stream>, ClusterId, bool), Ended> {
         let node = self.description.borrow().clone();
         if let Some(reason) = node.objection() {
-            // A member would say the same, or hang up before it has read all of it.
+            // A server would reject it too, possibly by closing the connection without a reason.
             return Err(Ended::Refused(reason));
         }
         let pace = dialer.pace();
@@ -182,7 +182,7 @@ impl Line {
         let stream = match timeout(connect_within, self.identity.connect(&call.server, None)).await {
             Ok(Ok(stream)) => stream,
             Ok(Err(error)) => return Err(Ended::Connect(self.identity.why(&error).unwrap_or(error.to_string()))),
-            Err(_) => return Err(Ended::Connect("no answer in time".to_owned())),
+            Err(_) => return Err(Ended::Connect("timed out".to_owned())),
         };
         let mut link = Link::new(stream);
         let known = *self.cluster.borrow();
@@ -191,14 +191,15 @@ impl Line {
         link.send(&FromAgent::Hello { protocol: PROTOCOL, cluster: known, node, life, taken_in, relay, opens: true })
             .await?;
         let mut alive = interval(Duration::from_millis(pace.alive_every_ms));
-        // The first is at once, and was the hello.
+        // Skip the immediate first tick; the hello counts as a heartbeat.
         alive.tick().await;
         let patience = sleep(Duration::from_millis(pace.patience_ms));
         tokio::pin!(patience);
         loop {
             let answer = tokio::select! {
                 answer = link.receive::<ToAgent>() => answer.map_err(|it| self.broken(it))?,
-                // A leader whose disk is full takes nobody in, and shall lose nobody either.
+                // Send heartbeats while waiting: a leader with a full disk cannot admit the agent, but must not mark it
+                // lost.
                 _ = alive.tick() => {
                     link.send(&FromAgent::Alive).await?;
                     continue;
@@ -208,11 +209,11 @@ impl Line {
             patience.as_mut().reset(Instant::now() + Duration::from_millis(pace.patience_ms));
             match answer {
                 ToAgent::Welcome { cluster, pace, gaps, direct, .. } => {
-                    // INV-F1: an agent serves one cluster for ever; its containers are that one's.
+                    // An agent never changes clusters, because its containers belong to the first one.
                     if let Some(known) = known.filter(|it| *it != cluster) {
                         return Err(Ended::Refused(format!(
-                            "it is of cluster {cluster}, and this agent serves {known}; give the agent another \
-                             data_dir to have it serve the other one"
+                            "the server belongs to cluster {cluster}, but this agent belongs to {known}; use a \
+                         different data_dir to join the other cluster"
                         )));
                     }
                     dialer.keep_pace(pace.unwrap_or(Pace::of(10_000)));
@@ -236,13 +237,13 @@ impl Line {
         }
     }
 
-    /// Why a connection broke: a member that does not take the certificate says so before anything else.
+    /// Classifies a connection error. A rejected certificate surfaces on the first read.
     fn broken(&self, error: link::Error) -> Ended {
         let why = if let link::Error::Io(it) = &error { self.identity.why(it) } else { None };
         why.map_or(Ended::Broken(error), Ended::Connect)
     }
 
-    /// Hands on what the leader says, until the line ends.
+    /// Forwards the leader's messages to the event loop until the connection ends.
     async fn read(&self, mut receiver: Receiver<Stream>, call: &Call, pace: Pace) -> Ended {
         let patience = Duration::from_millis(pace.patience_ms);
         let mut parts = Parts::default();
@@ -279,8 +280,8 @@ impl Line {
     }
 }
 
-/// Sends what there is to say, and signs of life; these for a while longer when nobody says anything any more, which
-/// `given_up` is told.
+/// Sends queued messages and heartbeats. When the queue closes, cancels `given_up` and continues the heartbeats for a
+/// while.
 async fn write(
     mut sender: Sender<Stream>,
     mut letters: mpsc::UnboundedReceiver<FromAgent>,
@@ -290,7 +291,7 @@ async fn write(
     pulse: watch::Receiver<Pulse>,
 ) -> Ended {
     let mut alive = interval(Duration::from_millis(pace.alive_every_ms));
-    // What the agent itself said last, and what was said in its place.
+    // The agent's own last degraded reasons, and whether a stall report has replaced them.
     let mut own: [Option<String>; 2] = [None, None];
     let mut stands_still = false;
     let mut over = pin!(None::<Sleep>);
@@ -300,7 +301,8 @@ async fn write(
                 letter
             } else {
                 given_up.cancel();
-                // As long as a node may be silent. Nobody can live by a line for ever that he does not hear anything on.
+                // Continue for one heartbeat timeout only: an agent that receives nothing must not appear alive
+                // forever.
                 over.set(Some(sleep(Duration::from_millis(4 * pace.patience_ms))));
                 continue;
             },
@@ -309,13 +311,14 @@ async fn write(
                 let Pulse { generation, at } = *pulse.borrow();
                 let still = at.elapsed();
                 if (still > STANDS_STILL_FOR) == stands_still {
-                    // Who did not tell its pace is of an earlier version.
+                    // A server that sent no timings is an older version.
                     if told { FromAgent::Obeys { generation, time: Some(SystemTime::now().into()) } } else { FromAgent::Alive }
                 } else {
                     stands_still = !stands_still;
                     let reason = stands_still.then(|| {
                         format!(
-                            "the agent's loop has stood still for {} s: its machine is overloaded or its disk hangs",
+                            "the agent's event loop has been stalled for {} s: the node is overloaded or its disk is \
+                         hung",
                             still.as_secs()
                         )
                     });
@@ -324,7 +327,7 @@ async fn write(
                 }
             }
         };
-        // Who did not tell its pace is of an earlier version, and does not know this word.
+        // Older servers, which send no timings, do not know this message.
         if !told && matches!(letter, FromAgent::Writers { .. }) {
             continue;
         }
@@ -333,7 +336,7 @@ async fn write(
         {
             own = [reason.clone(), mute.clone()];
         }
-        // A line that takes nothing any more is as dead as a silent one.
+        // A blocked write counts as a timeout.
         match timeout(Duration::from_millis(pace.patience_ms), sender.send(&letter)).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => return error.into(),

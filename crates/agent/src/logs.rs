@@ -1,25 +1,25 @@
-//! Containers' logs, read where the engine writes them.
+//! Reads container logs directly from Docker's files.
 //!
-//! Docker's `json-file` driver writes one entry per line, `{"log":"text\n","stream":"stdout","time":"..."}`, into
-//! `<id>-json.log`. When that is large enough it becomes `<id>-json.log.1`, what was `.1` becomes `.2`, and the oldest
-//! goes; where the driver compresses, `.1` becomes `.1.gz` a moment later. Nothing tells a reader of it, so this one
-//! holds open what it reads and finds out by itself.
+//! The `json-file` driver writes one entry per line, `{"log":"text\n","stream":"stdout","time":"..."}`, to
+//! `<id>-json.log`. On rotation that becomes `<id>-json.log.1`, `.1` becomes `.2`, and the oldest is deleted. With
+//! compression, `.1` becomes `.1.gz` shortly after. Readers are not notified, so they keep files open and detect
+//! rotation themselves.
 //!
-//! | read | to learn |
+//! | Module | Purpose |
 //! |---|---|
-//! | `line` | what a reader hands out: lines, gaps, and the cursor behind each |
-//! | `entry` | one line of a file, taken strictly |
-//! | `pieces` | long lines, which the engine cuts, put together again |
-//! | `file`, `files` | one file, plain or compressed; one container's files, through rotations |
-//! | `walk` | the way through the files, entry by entry |
-//! | `reader` | one container's lines: history, the last n, and what comes |
-//! | `start` | where a reader begins, found without reading what is before |
-//! | `merge` | several containers' lines in the order of time |
-//! | `shelf` | the node's logs by app and instance, also of those that are gone |
-//! | `answer` | how a member is told |
-//! | `exact` | how a job's captured output is sent in place of its lines |
+//! | `line` | a reader's output: lines, gaps and cursors |
+//! | `entry` | strict parsing of one entry |
+//! | `reassembly` | joining long lines that Docker split |
+//! | `file`, `files` | one plain or compressed file; a container's files across rotations |
+//! | `walk` | iterating over the entries of those files |
+//! | `reader` | one container's lines: history, tail and follow |
+//! | `start` | finding the start position without reading earlier data |
+//! | `merge` | merging several containers' lines by time |
+//! | `log_store` | the node's logs by app and instance, including removed containers |
+//! | `serve` | responding to log queries |
+//! | `exact` | sending a job's captured output instead of its lines |
 //!
-//! Everything blocks and is bounded in memory: it is for threads of its own, one call per batch.
+//! All calls block and use bounded memory. Run them on a dedicated thread, one call per batch.
 
 mod answer;
 mod entry;
@@ -48,17 +48,17 @@ use reader::{Limits, Reader};
 
 use std::path::{Path, PathBuf};
 
-/// A log could not be read. What was torn, rotated away or removed is no error: it is skipped, and said.
+/// A log could not be read. Torn, rotated or removed data is not an error; it is reported as a gap.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot read the log {}", path.display())]
 pub(crate) struct Error {
-    /// The file, or the directory it is in.
+    /// The file or its directory.
     pub(crate) path: PathBuf,
-    /// Why.
+    /// The underlying error.
     pub(crate) source: std::io::Error,
 }
 
-/// Says of which file an error is.
+/// Attaches a path to an I/O error.
 fn at(path: &Path) -> impl Fn(std::io::Error) -> Error {
     |source| Error { path: path.to_owned(), source }
 }

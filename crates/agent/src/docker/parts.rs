@@ -1,9 +1,8 @@
-//! An instance's containers, together: looked at, ended and removed. An app has one, a pod one for its network and those
-//! that the user named; what they are together [`agent_core::fold`] says.
+//! Inspects, stops and removes all containers of an instance. An app has one; a pod has a network container plus the
+//! user's. [`agent_core::fold`] combines their states.
 //!
-//! Which containers are an instance's, their labels say. They are looked for by the names that they were given, because
-//! that is quick; what is not found so is looked for by its labels before it is called gone, and what has the name
-//! without the labels is somebody else's.
+//! Labels determine which instance owns a container. Lookups try the expected name first, which is faster, and search
+//! by label before reporting a container as gone. A container with the name but not the labels is ignored.
 
 use super::names::member_name;
 use super::spec::{LABEL_GRACE, LABEL_INSTANCE, LABEL_RESERVATION};
@@ -20,33 +19,33 @@ use std::time::Duration;
 
 /// A container of an instance.
 pub(super) struct Found {
-    /// Its id: 64 hexadecimal digits.
+    /// The container ID: 64 hex digits.
     id: String,
-    /// What the engine calls it now.
+    /// Its current name or ID.
     pub(super) name: String,
-    /// What is there of it.
+    /// Its role and state.
     pub(super) part: Part,
-    /// From its polite to its hard stop signal, where it has its own, milliseconds.
+    /// Its own kill grace period in milliseconds, if it has one.
     grace_ms: Option<u64>,
-    /// Its first process, while it runs.
+    /// The PID of its main process, while it runs.
     pid: Option<i32>,
-    /// The file that its log driver writes, if that keeps one.
+    /// Its log file, if the log driver writes one.
     pub(super) log: Option<PathBuf>,
 }
 
 impl Docker {
-    /// What is there of an instance.
+    /// Returns the combined state of an instance's containers.
     pub(crate) async fn inspect(&self, instance: InstanceId) -> Result<Container, Error> {
         let parts: Vec<Part> = self.parts(instance).await?.into_iter().map(|it| it.part).collect();
         Ok(fold(&parts))
     }
 
-    /// The id of each running container of an instance, and the pid of its first process on the daemon's host.
+    /// Returns the ID and the host PID of each running container of an instance.
     pub(crate) async fn first_processes(&self, instance: InstanceId) -> Result<Vec<(String, i32)>, Error> {
         Ok(self.parts(instance).await?.into_iter().filter_map(|it| Some((it.id, it.pid?))).collect())
     }
 
-    /// What the engine calls an instance's container, in a pod the one that the user named so.
+    /// Returns the Docker name of an instance's container. `container` is empty except in pods.
     pub(super) async fn name_of(&self, instance: InstanceId, container: &str) -> Option<String> {
         let parts = self.parts(instance).await.ok()?;
         let is_it = |it: &Found| match &it.part.role {
@@ -57,7 +56,7 @@ impl Docker {
         parts.into_iter().find(is_it).map(|it| it.name)
     }
 
-    /// The container that the engine calls so, if it is this instance's.
+    /// Inspects the container with this name, if it belongs to `instance`.
     pub(super) async fn found(&self, name: &str, instance: InstanceId) -> Result<Option<Found>, Error> {
         let options = None::<InspectContainerOptions>;
         let seen = match self.call("inspect", READ_DEADLINE, |it| it.inspect_container(name, options)).await {
@@ -67,7 +66,7 @@ impl Docker {
         };
         let labels = seen.config.as_ref().and_then(|it| it.labels.as_ref());
         let is_its = labels.and_then(|it| it.get(LABEL_INSTANCE)).is_some_and(|it| *it == instance.to_string());
-        // An engine that does not say how a container is configured says nothing against it.
+        // If the daemon omits the configuration, trust the name.
         if seen.config.is_some() && !is_its {
             return Ok(None);
         }
@@ -81,7 +80,7 @@ impl Docker {
         Ok(Some(Found { id, name: name.to_owned(), part, grace_ms, pid, log }))
     }
 
-    /// All containers of an instance.
+    /// Returns all containers of an instance.
     pub(super) async fn parts(&self, instance: InstanceId) -> Result<Vec<Found>, Error> {
         if let Some(parts) = self.parts_by_name(instance).await? {
             return Ok(parts);
@@ -92,12 +91,12 @@ impl Docker {
                 parts.extend(self.found(&id, instance).await?);
             }
         }
-        // Should there be two in the place of one, the one that runs is it.
+        // If there are duplicates, prefer the running one.
         parts.sort_by_key(|it| !matches!(it.part.container, Container::Running { .. }));
         Ok(parts)
     }
 
-    /// All containers of an instance by the names they were given; nothing if one of them is not there under its own.
+    /// Looks up an instance's containers by name. Returns `None` if any is missing.
     async fn parts_by_name(&self, instance: InstanceId) -> Result<Option<Vec<Found>>, Error> {
         let first_name = self.inner.names.get(instance);
         let Some(first) = self.found(&first_name, instance).await? else { return Ok(None) };
@@ -115,7 +114,7 @@ impl Docker {
         Ok(Some(parts))
     }
 
-    /// The containers where a label names this instance.
+    /// Lists the containers whose `label` is this instance ID.
     async fn labelled(&self, label: &str, instance: InstanceId) -> Result<Vec<ContainerSummary>, Error> {
         let filters = HashMap::from([("label".to_owned(), vec![format!("{label}={instance}")])]);
         let options = ListContainersOptions { all: true, filters: Some(filters), ..Default::default() };
@@ -125,14 +124,14 @@ impl Docker {
         Ok(found)
     }
 
-    /// The instances whose containers, running or not, have the volumes of a reservation.
+    /// Returns the instances whose containers, running or not, mount a reservation's volumes.
     pub(crate) async fn with_reservation(&self, reservation: InstanceId) -> Result<Vec<String>, Error> {
         let found = self.labelled(LABEL_RESERVATION, reservation).await?;
         Ok(found.into_iter().filter_map(|it| it.labels?.remove(LABEL_INSTANCE)).collect())
     }
 
-    /// Ends an instance: to each container the polite signal, and after its grace period the hard one; a pod's network
-    /// ends last.
+    /// Stops an instance: each container gets its stop signal, then `SIGKILL` after the grace period. A pod's network
+    /// container stops last.
     pub(crate) async fn stop(&self, instance: InstanceId, grace_ms: u64) -> Done {
         let parts = match self.parts(instance).await {
             Ok(parts) => parts,
@@ -161,8 +160,7 @@ impl Docker {
         }
     }
 
-    /// Gives the containers of an instance whose end is under way the hard signal. Those that have ended stay as they
-    /// are; whether all did, the stop tells.
+    /// Sends `SIGKILL` to the containers of a stopping instance. The pending stop call reports the result.
     pub(crate) async fn kill(&self, instance: InstanceId) -> Result<(), Error> {
         for part in self.parts(instance).await? {
             let options = KillContainerOptions { signal: "SIGKILL".to_owned() };
@@ -174,13 +172,13 @@ impl Docker {
         Ok(())
     }
 
-    /// Removes an instance's containers with their anonymous volumes, and its own directories.
+    /// Removes an instance's containers, anonymous volumes and sandboxes.
     pub(crate) async fn remove(&self, instance: InstanceId) -> Done {
         let mut parts = match self.parts(instance).await {
             Ok(parts) => parts,
             Err(error) => return Done::Unavailable { message: error.to_string() },
         };
-        // Whose network the others use goes last.
+        // Remove the network container last.
         parts.sort_by_key(|it| !matches!(it.part.role, Role::Member(_)));
         let is_pod = parts.iter().any(|it| it.part.role != Role::Sole);
         for part in parts {
@@ -191,12 +189,12 @@ impl Docker {
         let dirs = self.inner.place.dirs.clone();
         let removed = self.inner.place.hands.run(move || dirs.remove_sandboxes(instance)).await;
         if let Ok(Err(error)) = removed {
-            tracing::warn!(%instance, %error, "cannot remove the instance's directories; trying again later");
+            tracing::warn!(%instance, %error, "cannot remove the instance's directories; will retry");
         }
         Done::Now(Container::Absent)
     }
 
-    /// Removes a container. What is left of a half-made pod may still run; an app's never does.
+    /// Removes a container. Only pods need `force`, because parts of a half-created pod may still run.
     async fn remove_one(&self, name: &str, force: bool) -> Result<(), Error> {
         let options = RemoveContainerOptions { v: true, force, ..Default::default() };
         match self.call("remove", WRITE_DEADLINE, |it| it.remove_container(name, Some(options))).await {

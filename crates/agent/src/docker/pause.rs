@@ -1,25 +1,25 @@
-//! The image of the container that holds a pod's network: one static program, made here, that does nothing.
+//! The image for a pod's network container: one static binary that does nothing.
 //!
-//! No registry is asked and nothing is built: the program is 129 bytes on x86-64 and 148 on AArch64, an ELF header and
-//! a loop around one system call that never returns (docs/decisions/0009-pods.md).
+//! The agent generates it, so no registry or build step is needed. The binary is an ELF header and a loop around a
+//! blocking system call: 129 bytes on x86-64 and 148 on AArch64.
 
 use super::{Docker, Error, WRITE_DEADLINE};
 use bollard::query_parameters::CreateImageOptions;
 use futures::TryStreamExt;
 
-/// The image's name; another program would have another tag.
+/// The image name. Change the tag if the binary changes.
 pub(super) const IMAGE: &str = "ekiden-pause:1";
 
-/// Where the program is in the image.
+/// The binary's path in the image.
 pub(super) const PROGRAM: &str = "/pause";
 
-/// `pause()` for ever: `mov eax, 34; syscall; jmp` back.
+/// Calls `pause()` in a loop: `mov eax, 34; syscall; jmp` back.
 const X86_64: &[u8] = &[0xb8, 34, 0, 0, 0, 0x0f, 0x05, 0xeb, 0xf7];
 
-/// `ppoll(NULL, 0, NULL, NULL)` for ever, there being no `pause`: five registers, the number, `svc`, and back.
+/// Calls `ppoll(NULL, 0, NULL, NULL)` in a loop, since AArch64 has no `pause`: five `mov`s, `svc`, and a branch back.
 const AARCH64: [u32; 7] = [0xd280_0000, 0xd280_0001, 0xd280_0002, 0xd280_0003, 0xd280_0928, 0xd400_0001, 0x17ff_fffa];
 
-/// An ELF file with this code and nothing else, for a machine's number in its header.
+/// Builds a minimal ELF executable with this `e_machine` and code.
 fn elf(machine: u16, code: &[u8]) -> Vec<u8> {
     const BASE: u64 = 0x40_0000;
     const HEADERS: u64 = 64 + 56;
@@ -27,19 +27,19 @@ fn elf(machine: u16, code: &[u8]) -> Vec<u8> {
     let mut file = Vec::with_capacity(size as usize);
     // 64 bits, little endian, version 1, System V.
     file.extend([0x7f, b'E', b'L', b'F', 2, 1, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0]);
-    // An executable, version 1, which begins behind the headers.
+    // An executable, version 1, whose entry point follows the headers.
     file.extend(2u16.to_le_bytes());
     file.extend(machine.to_le_bytes());
     file.extend(1u32.to_le_bytes());
     file.extend((BASE + HEADERS).to_le_bytes());
-    // One program header right behind this one, no sections, no flags.
+    // One program header directly after this one, no sections, no flags.
     file.extend(64u64.to_le_bytes());
     file.extend(0u64.to_le_bytes());
     file.extend(0u32.to_le_bytes());
     for number in [64u16, 56, 1, 0, 0, 0] {
         file.extend(number.to_le_bytes());
     }
-    // All of the file is loaded, to be read and executed.
+    // Load the whole file as readable and executable.
     file.extend(1u32.to_le_bytes());
     file.extend(5u32.to_le_bytes());
     for number in [0, BASE, BASE, size, size, 0x1000] {
@@ -49,7 +49,7 @@ fn elf(machine: u16, code: &[u8]) -> Vec<u8> {
     file
 }
 
-/// The program for this machine, if there is one: agent and engine share it.
+/// Returns the binary for an architecture, if supported. The agent and the daemon share a host.
 fn program(architecture: &str) -> Option<Vec<u8>> {
     match architecture {
         "x86_64" => Some(elf(62, X86_64)),
@@ -58,7 +58,7 @@ fn program(architecture: &str) -> Option<Vec<u8>> {
     }
 }
 
-/// An archive of one executable file at the root (POSIX `ustar`).
+/// Builds a POSIX `ustar` archive with one executable file at its root.
 fn archive(name: &str, content: &[u8]) -> Vec<u8> {
     let mut header = [0u8; 512];
     let mut put = |at: usize, text: &[u8]| header[at..at + text.len()].copy_from_slice(text);
@@ -80,12 +80,12 @@ fn archive(name: &str, content: &[u8]) -> Vec<u8> {
 }
 
 impl Docker {
-    /// Makes the image.
+    /// Imports the image into Docker.
     pub(super) async fn make_pause_image(&self) -> Result<(), Error> {
         let architecture = std::env::consts::ARCH;
         let program = program(architecture).ok_or_else(|| Error::Refused {
             status: 501,
-            message: format!("pods need an x86_64 or aarch64 machine, and this one is {architecture}"),
+            message: format!("pods require an x86_64 or aarch64 node, but this node is {architecture}"),
         })?;
         let archive = archive(PROGRAM.trim_start_matches('/'), &program);
         let options = CreateImageOptions {
@@ -113,13 +113,13 @@ mod tests {
     use std::process::Command;
 
     #[test]
-    fn the_program_of_this_machine_runs_and_does_not_end() {
+    fn native_binary_runs_until_killed() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("pause");
         std::fs::write(&file, program(std::env::consts::ARCH).unwrap()).unwrap();
         std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o755)).unwrap();
         let mut child = Err(ExecutableFileBusy.into());
-        until("nobody has it open to write", || {
+        until("the file is no longer open for writing", || {
             child = Command::new(&file).spawn();
             !child.as_ref().is_err_and(|it| it.kind() == ExecutableFileBusy)
         });
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn the_other_machines_program_has_the_same_form() {
+    fn aarch64_binary_is_well_formed() {
         let aarch64 = program("aarch64").unwrap();
         assert_eq!(aarch64[..20], [&elf(183, &[])[..18], &[183, 0]].concat()[..]);
         assert_eq!((aarch64.len(), program("x86_64").unwrap().len()), (148, 129));

@@ -1,4 +1,4 @@
-//! What an instance that ended left behind on the engine: how its containers ended, and the last lines that they wrote.
+//! Collects diagnostics from an exited instance: its containers' exit details and last log lines.
 
 use super::{Docker, Error, READ_DEADLINE};
 use agent_core::{Container, Exit, Role, fold};
@@ -9,41 +9,41 @@ use model::{InstanceId, LogLine, Stream};
 use std::collections::VecDeque;
 use std::path::PathBuf;
 
-/// So many of a container's last lines are read.
+/// Number of log lines to read per container.
 const LINES: usize = 200;
 
-/// They have at most so many bytes: what does not fit is given up from the front.
+/// The size limit of those lines. The oldest are dropped first.
 const LINES_BYTES_MAX: usize = 64 << 10;
 
-/// One of them has at most so many: Docker itself cuts lines every 16 KiB.
+/// The size limit of one line. Docker splits lines every 16 KiB.
 const LINE_BYTES_MAX: usize = 16 << 10;
 
-/// What an instance left behind.
+/// The diagnostics of an exited instance.
 #[derive(Debug)]
 pub(crate) struct Remains {
-    /// How it ended, as one.
+    /// The combined exit status.
     pub(crate) exit: Exit,
-    /// Its containers, but for the one that only holds a pod's network.
+    /// Its containers, excluding a pod's network container.
     pub(crate) containers: Vec<Remain>,
 }
 
-/// What one container left behind.
+/// The diagnostics of one container.
 #[derive(Debug)]
 pub(crate) struct Remain {
     /// Its name in the pod; empty for an app.
     pub(crate) name: String,
-    /// How it ended.
+    /// Its exit status.
     pub(crate) exit: Exit,
-    /// When, as Docker tells it (RFC 3339, UTC); empty if that is not known.
+    /// The exit time from Docker (RFC 3339, UTC), or empty if unknown.
     pub(crate) ended_at: String,
-    /// The file that its log driver writes, if that keeps one.
+    /// Its log file, if the log driver writes one.
     pub(crate) log: Option<PathBuf>,
-    /// The last lines that it wrote.
+    /// Its last log lines.
     pub(crate) lines: Result<Vec<LogLine>, Error>,
 }
 
 impl Docker {
-    /// What an instance left behind; nothing if it has no container.
+    /// Collects an instance's diagnostics. Returns `None` if it has no containers.
     pub(crate) async fn remains(&self, instance: InstanceId) -> Result<Option<Remains>, Error> {
         let found = self.parts(instance).await?;
         let parts: Vec<_> = found.iter().map(|it| it.part.clone()).collect();
@@ -52,7 +52,7 @@ impl Docker {
             Container::Exited(exit) => exit,
             Container::Created => Exit::default(),
             Container::Running { .. } => {
-                let message = "its container runs".to_owned();
+                let message = "its container is still running".to_owned();
                 return Err(Error::Refused { status: 409, message });
             }
         };
@@ -96,17 +96,17 @@ impl Docker {
     }
 }
 
-/// The last of the lines that were taken in.
+/// A bounded buffer of the most recent lines.
 #[derive(Debug, Default)]
 struct Tail {
     lines: VecDeque<LogLine>,
     bytes: usize,
-    /// The streams whose last line has not ended yet.
+    /// The streams whose last line is unfinished.
     open: Vec<Stream>,
 }
 
 impl Tail {
-    /// Takes in a line as Docker tells it, or a part of one: its time, a space, and what was written.
+    /// Adds a line, or part of one, in Docker's format: a timestamp, a space and the text.
     fn take(&mut self, stream: Stream, message: &[u8]) {
         let message = String::from_utf8_lossy(message);
         let (at, text) = message.split_once(' ').unwrap_or(("", &message));
@@ -134,7 +134,7 @@ impl Tail {
     }
 }
 
-/// A text without what moves a terminal's cursor or colours it: ECMA-48's sequences, and single control characters.
+/// Strips ECMA-48 escape sequences and control characters.
 fn plain(text: &str) -> String {
     const ESCAPE: char = '\u{1b}';
     const BELL: char = '\u{7}';
@@ -148,7 +148,7 @@ fn plain(text: &str) -> String {
         match rest.next() {
             // A control sequence ends with its first byte from '@' to '~'.
             Some('[') => drop(rest.find(|it| ('@'..='~').contains(it))),
-            // A command for the terminal, such as its title, ends with a bell or another escape.
+            // An OSC command, such as setting the title, ends with a bell or another escape.
             Some(']') if rest.find(|it| [BELL, ESCAPE].contains(it)) == Some(ESCAPE) => drop(rest.next()),
             _ => {}
         }
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_comes_in_parts_is_one() {
+    fn joins_partial_lines() {
         use Stream::{Stderr, Stdout};
         let parts = [(Stdout, "half of"), (Stderr, "an error\n"), (Stdout, " a line\n"), (Stdout, "next\r\n")];
         let lines = [(Stdout, "half of a line"), (Stderr, "an error"), (Stdout, "next")];
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_too_long_is_given_up_from_the_front() {
+    fn drops_oldest_lines_over_limit() {
         let long = "x".repeat(10_000) + "\n";
         let many: Vec<_> = std::iter::repeat_n((Stream::Stdout, long.as_str()), 50).collect();
         let lines = taken(&many);
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_move_no_cursor() {
+    fn strips_terminal_escapes() {
         for (text, expect) in [
             ("\u{1b}[31mred\u{1b}[0m and plain", "red and plain"),
             ("\u{1b}]0;title\u{7}after", "after"),

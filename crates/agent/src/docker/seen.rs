@@ -1,4 +1,4 @@
-//! What the engine shows of a container, in the agent's words.
+//! Converts Docker's container descriptions to the agent's types.
 
 use super::spec::{LABEL_AGENT, LABEL_APP, LABEL_CONTAINER, LABEL_FOOTPRINT, LABEL_INSTANCE, LABEL_NODE, LABEL_POD};
 use agent_core::{Container, Exit, Maker, Part, Role};
@@ -8,7 +8,7 @@ use bollard::models::{
 use model::InstanceId;
 use std::collections::HashMap;
 
-/// A container of the engine's list; nothing if it is not an instance's. How it ended the list does not say.
+/// Converts a list entry, if it belongs to an instance. List entries have no exit details.
 pub(super) fn listed(container: ContainerSummary) -> Option<(InstanceId, Maker, Part)> {
     let labels = container.labels.as_ref()?;
     let instance = labels.get(LABEL_INSTANCE)?.parse().ok()?;
@@ -19,13 +19,13 @@ pub(super) fn listed(container: ContainerSummary) -> Option<(InstanceId, Maker, 
         ContainerSummaryStateEnum::EXITED | ContainerSummaryStateEnum::DEAD | ContainerSummaryStateEnum::REMOVING => {
             Container::Exited(Exit::default())
         }
-        // Running, or paused, or about to stop: processes are there.
+        // Running, paused or stopping: it still has processes.
         _ => running(&networks),
     };
     Some((instance, maker, Part { role, container, ended_at: String::new() }))
 }
 
-/// A container that was looked at.
+/// Converts an inspect response.
 pub(super) fn inspected(container: &ContainerInspectResponse) -> Part {
     let labels = container.config.as_ref().and_then(|it| it.labels.as_ref());
     let role = labels.map_or(Role::Sole, role);

@@ -1,7 +1,7 @@
-//! What an instance's containers are made of: a value first, `docker.rs` sends it.
+//! Builds the container definitions for an instance; `docker.rs` sends them.
 //!
-//! The environment is Marathon's (`docs/marathon.md`). Limits: memory is a hard limit; cpus are shares, so that
-//! idle cores are of use to whoever needs them, and only contention is divided as asked for.
+//! The environment variables match Marathon's (`docs/marathon.md`). Memory is a hard limit. CPU is a share, so idle
+//! cores are available to any container and requests matter only under contention.
 
 use super::bound::{Places, Wanted};
 use super::log_bound::LogBound;
@@ -24,9 +24,9 @@ use std::path::{Component, Path, PathBuf};
 
 /// Label: the cluster an instance belongs to.
 pub const LABEL_CLUSTER: &str = "ekiden.cluster";
-/// Label: the identity of the agent that made the container, which stays when its node is renamed.
+/// Label: the ID of the agent that created the container. It survives a node rename.
 pub const LABEL_AGENT: &str = "ekiden.agent";
-/// Label: the name that the node had when its agent made the container.
+/// Label: the node's name when the container was created.
 pub const LABEL_NODE: &str = "ekiden.node";
 /// Label: the app's path.
 pub const LABEL_APP: &str = "ekiden.app";
@@ -34,21 +34,21 @@ pub const LABEL_APP: &str = "ekiden.app";
 pub const LABEL_INSTANCE: &str = "ekiden.instance";
 /// Label: the app's version the instance was launched for.
 pub const LABEL_VERSION: &str = "ekiden.version";
-/// Label: what the instance takes of its node, a [`model::Footprint`] as JSON, for an agent that has lost its memory.
+/// Label: the instance's resources as a JSON [`model::Footprint`], for an agent that has lost its state.
 pub(super) const LABEL_FOOTPRINT: &str = "ekiden.footprint";
-/// Label of the container that holds a pod's network: the names of the pod's others.
+/// Label on a pod's network container: the names of the pod's other containers.
 pub const LABEL_POD: &str = "ekiden.pod";
-/// Label: the reservation whose volumes the container has.
+/// Label: the reservation whose volumes the container mounts.
 pub const LABEL_RESERVATION: &str = "ekiden.reservation";
 /// Label of a pod's container: its name.
 pub const LABEL_CONTAINER: &str = "ekiden.container";
-/// Label of a pod's container: from its polite to its hard stop signal, milliseconds.
+/// Label of a pod's container: its kill grace period in milliseconds.
 pub const LABEL_GRACE: &str = "ekiden.grace-ms";
 
-/// Docker refuses smaller limits, bytes.
+/// The smallest memory limit that Docker accepts.
 const MIN_MEMORY_BYTES: u64 = 6 << 20;
 
-/// Docker's own unit: a container with these has the weight of one core.
+/// Docker's CPU shares for one core.
 const SHARES_PER_CPU: u64 = 1024;
 
 /// The kernel's lowest weight.
@@ -64,21 +64,21 @@ const PIDS_MIN: u64 = 4096;
 /// The limit of processes and threads for a container without a memory limit.
 const PIDS_WITHOUT_MEMORY_LIMIT: u64 = 65_536;
 
-/// A log that is bounded is written in so many files, of which the oldest is dropped.
+/// Number of files that a size-limited log rotates through.
 const LOG_FILES: u64 = 3;
 
-/// The drivers of Docker that know a bound.
+/// The log drivers that support a size limit.
 const BOUNDED_DRIVERS: [&str; 2] = ["json-file", "local"];
 
-/// Where Marathon stops to hand labels on (`EnvironmentHelper.maxEnvironmentVarLength`).
+/// Marathon's limits for exporting labels as variables (`EnvironmentHelper.maxEnvironmentVarLength`).
 const MAX_LABEL_BYTES: usize = 512;
 const MAX_LABEL_NAME_BYTES: usize = 493;
 
-/// Where containers are made.
+/// The node settings that container definitions depend on.
 #[derive(Clone, Debug)]
 pub(super) struct Place {
     pub(super) cluster: ClusterId,
-    /// The agent's identity.
+    /// The agent ID.
     pub(super) agent: u64,
     /// The node's name.
     pub(super) node: NodeId,
@@ -86,59 +86,60 @@ pub(super) struct Place {
     pub(super) address: String,
     /// Docker volume drivers that apps may use.
     pub(super) volume_drivers: Vec<String>,
-    /// What apps may have beside what is harmless.
+    /// The privileged options that apps may use.
     pub(super) grants: Grants,
-    /// How much a container's log may take.
+    /// The log size limit.
     pub(super) log: LogBound,
     pub(super) dirs: Dirs,
-    /// Where host volumes are put for the engine.
+    /// The staging directory for host volumes.
     pub(super) places: Places,
 }
 
-/// Why no container can be made of an assignment.
+/// Why an assignment cannot be turned into containers.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum SpecError {
-    #[error("the assignment does not say what to run")]
+    #[error("the assignment has no app definition")]
     NoSpec,
-    #[error("{what} names no image, and the cluster has no command_image; set it, or name an image")]
+    #[error("{what} has no image and the cluster has no command_image; set one of them")]
     NoImage { what: String },
-    #[error("'{name}' cannot be the name of a Docker network that an app joins")]
+    #[error("'{name}' is not a valid Docker network name for an app")]
     Network { name: String },
-    #[error("container '{container}' of the pod mounts volume '{volume}', which the pod has not")]
+    #[error("container '{container}' mounts volume '{volume}', which the pod does not define")]
     NoVolume { container: String, volume: String },
-    #[error("the instance has persistent volumes, and no reservation for them")]
+    #[error("the instance has persistent volumes but no reservation for them")]
     NoReservation,
-    #[error("no value came for its secret '{name}': the log of the control plane's leader says why")]
+    #[error("no value was received for secret '{name}': see the leader's log")]
     NoSecret { name: String },
-    #[error("the secret '{name}' is no text, and cannot be a variable: mount it as a file")]
+    #[error("secret '{name}' is not text, so it cannot be an environment variable: mount it as a file")]
     NoText { name: String },
     #[error(transparent)]
     Volume(#[from] VolumeError),
     #[error(transparent)]
     Parameter(#[from] ParameterError),
-    #[error("'{asked}' is not allowed on this node; its agent's parameters_allowed names {allowed}")]
+    #[error("'{asked}' is not allowed on this node (the agent's parameters_allowed: {allowed})")]
     NotAllowed { asked: String, allowed: String },
     #[error(
-        "'{asked}' is not allowed on this node, where logs are bounded (log_max_mib): drivers are json-file and local, their sizes are set"
+        "'{asked}' is not allowed on this node: log_max_mib fixes the log size and allows only the json-file and \
+         local drivers"
     )]
     BoundedLog { asked: String },
 }
 
-/// One container, as the engine's API wants it.
+/// One container to create.
 #[derive(Clone, Debug)]
 pub(super) struct Piece {
     /// Its name.
     pub(super) name: String,
-    /// Its image is pulled, also when the node has it.
+    /// Whether to pull the image even if the node has it.
     pub(super) force_pull: bool,
-    /// What it is made of.
+    /// The body of the create request.
     pub(super) body: ContainerCreateBody,
-    /// What of the node must be at its place before.
+    /// The mounts to stage first.
     pub(super) wanted: Vec<Wanted>,
 }
 
-/// The containers of an instance, in the order in which they are made and started. The first is called `name`, unless
-/// the app names it.
+/// Returns an instance's containers in creation and start order. The first is called `name`, unless the app sets a
+/// name.
 pub(super) fn containers(assignment: &Assignment, place: &Place, name: &str) -> Result<Vec<Piece>, SpecError> {
     let spec = assignment.spec.as_deref().ok_or(SpecError::NoSpec)?;
     check_granted(&spec.run, place)?;
@@ -160,7 +161,7 @@ pub(super) fn containers(assignment: &Assignment, place: &Place, name: &str) -> 
     Ok(vec![Piece { name, force_pull, body, wanted }])
 }
 
-/// Whether the operator lets the app have all that it asks for.
+/// Checks that this node allows all options that the app requests.
 fn check_granted(run: &RunSpec, place: &Place) -> Result<(), SpecError> {
     if let Some(ask) = run.asks().find(|it| !place.grants.cover(it)) {
         let names: Vec<&str> = place.grants.0.iter().map(String::as_str).collect();
@@ -178,7 +179,7 @@ fn check_granted(run: &RunSpec, place: &Place) -> Result<(), SpecError> {
     }
 }
 
-/// An app's container.
+/// Builds an app's container.
 fn container(
     assignment: &Assignment,
     spec: &AppSpec,
@@ -226,7 +227,7 @@ fn dns_aliases(run: &RunSpec) -> Option<bollard::models::NetworkingConfig> {
     Some(bollard::models::NetworkingConfig { endpoints_config: Some([(network.clone(), endpoint)].into()) })
 }
 
-/// The container that holds a pod's network, and behind it those that the user named.
+/// Builds a pod's network container, followed by the user's containers.
 fn pod_containers(
     assignment: &Assignment,
     spec: &AppSpec,
@@ -245,7 +246,7 @@ fn pod_containers(
         image: Some(pause::IMAGE.to_owned()),
         entrypoint: Some(vec![pause::PROGRAM.to_owned()]),
         user: Some("65534:65534".to_owned()),
-        // It has nothing to finish.
+        // It needs no graceful shutdown.
         stop_signal: Some("SIGKILL".to_owned()),
         labels: Some(labels),
         host_config: Some(host_config),
@@ -263,7 +264,7 @@ fn pod_containers(
     Ok(pieces)
 }
 
-/// A container that the user of a pod named.
+/// Builds one of a pod's user containers.
 fn member(
     assignment: &Assignment,
     spec: &AppSpec,
@@ -345,7 +346,8 @@ fn image(name: &str, what: impl FnOnce() -> String) -> Result<String, SpecError>
     if name.is_empty() { Err(SpecError::NoImage { what: what() }) } else { Ok(name.to_owned()) }
 }
 
-/// Docker's word for a network. The names that mean something else to Docker are nobody's network (SEC-8).
+/// Returns Docker's network mode. Rejects names that Docker treats specially, which would bypass the node's
+/// restrictions.
 fn network_mode(network: &Network) -> Result<String, SpecError> {
     let Network::Container { name, .. } = network else {
         return Ok(if *network == Network::Host { "host" } else { "bridge" }.to_owned());
@@ -359,7 +361,7 @@ fn network_mode(network: &Network) -> Result<String, SpecError> {
     }
 }
 
-/// What an app's container sees besides its image.
+/// Builds the mounts of an app's container.
 fn mounts(assignment: &Assignment, run: &RunSpec, place: &Place) -> Result<Mounted, SpecError> {
     let mut mounted = Mounted::default();
     if needs_sandbox(run) {
@@ -368,7 +370,7 @@ fn mounts(assignment: &Assignment, run: &RunSpec, place: &Place) -> Result<Mount
     for volume in &run.volumes {
         let (kept, path, mode) = match volume {
             Volume::Persistent(it) => (&it.container_path, &it.container_path, it.mode),
-            // The same data at a second place: what is not absolute is no path of the node.
+            // A relative host path mounts a persistent volume at a second location.
             Volume::Host(it) if !it.host_path.starts_with('/') && persistent(run).any(|kept| kept == it.host_path) => {
                 (&it.host_path, &it.container_path, it.mode)
             }
@@ -402,7 +404,7 @@ fn mounts(assignment: &Assignment, run: &RunSpec, place: &Place) -> Result<Mount
     Ok(mounted)
 }
 
-/// The path of something that was fetched.
+/// Returns the host path of a fetched file.
 fn in_sandbox(assignment: &Assignment, dirs: &Dirs, path: &str) -> Result<PathBuf, VolumeError> {
     let plain = |it: Component<'_>| matches!(it, Component::Normal(_) | Component::CurDir);
     if path.is_empty() || !Path::new(path).components().all(plain) {
@@ -411,8 +413,8 @@ fn in_sandbox(assignment: &Assignment, dirs: &Dirs, path: &str) -> Result<PathBu
     Ok(dirs.sandbox(assignment.instance, "").join(path))
 }
 
-/// Whether what an app mounts out of its sandbox is there, and is not a link to somewhere else: an archive may have
-/// brought one.
+/// Checks that each path mounted from the sandbox exists and does not resolve outside it. An archive may contain
+/// symlinks.
 pub(super) fn check_fetched(assignment: &Assignment, dirs: &Dirs) -> Result<(), VolumeError> {
     let Some(run) = assignment.spec.as_ref().map(|it| &it.run) else { return Ok(()) };
     let kept: Vec<&str> = persistent(run).collect();
@@ -434,12 +436,12 @@ pub(super) fn check_fetched(assignment: &Assignment, dirs: &Dirs) -> Result<(), 
     Ok(())
 }
 
-/// Whether an app's container gets its sandbox from the node.
+/// Returns whether an app's container needs a sandbox directory on the node.
 pub(super) fn needs_sandbox(run: &RunSpec) -> bool {
     !run.fetch.is_empty() || persistent(run).any(|it| !it.starts_with('/'))
 }
 
-/// The paths of an app's persistent volumes.
+/// Returns the paths of an app's persistent volumes.
 pub(super) fn persistent(run: &RunSpec) -> impl Iterator<Item = &str> {
     run.volumes.iter().filter_map(|it| match it {
         Volume::Persistent(it) => Some(it.container_path.as_str()),
@@ -447,7 +449,7 @@ pub(super) fn persistent(run: &RunSpec) -> impl Iterator<Item = &str> {
     })
 }
 
-/// The instance's own directories, and what is fetched into them.
+/// Returns the instance's sandbox directories, each with the files to fetch into it.
 pub(super) fn sandboxes<'a>(assignment: &'a Assignment, dirs: &Dirs) -> Vec<(PathBuf, &'a [Fetch])> {
     let Some(run) = assignment.spec.as_ref().map(|it| &it.run) else { return Vec::new() };
     let Some(pod) = &run.pod else {
@@ -460,7 +462,7 @@ pub(super) fn sandboxes<'a>(assignment: &'a Assignment, dirs: &Dirs) -> Vec<(Pat
     own.chain(shared.map(|it| (dirs.shared(assignment.instance, &it.name), &[][..]))).collect()
 }
 
-/// What holds for every container.
+/// Returns the settings common to all containers.
 fn host_config(resources: Resources, place: &Place) -> HostConfig {
     let memory = Some(resources.memory_bytes).filter(|it| *it > 0);
     let pids = memory.map_or(PIDS_WITHOUT_MEMORY_LIMIT, |it| ((it >> 20) * PIDS_PER_MIB).clamp(PIDS_MIN, PIDS_MAX));
@@ -478,7 +480,7 @@ fn host_config(resources: Resources, place: &Place) -> HostConfig {
     }
 }
 
-/// A log of at most so many MiB.
+/// Returns a log configuration limited to `mib` MiB.
 fn bounded_log(mib: u64) -> HostConfigLogConfig {
     let options = [("max-size", format!("{}k", mib * 1024 / LOG_FILES)), ("max-file", LOG_FILES.to_string())];
     HostConfigLogConfig {
@@ -537,7 +539,7 @@ const fn protocols(protocol: Protocol) -> &'static [&'static str] {
     }
 }
 
-/// What Marathon injects, and over it what the user asked for.
+/// Returns Marathon's standard variables, overridden by the app's own.
 fn environment(assignment: &Assignment, spec: &AppSpec, address: &str) -> Result<BTreeMap<String, String>, SpecError> {
     let mut env = context(assignment, address, task_id(&assignment.app, assignment.instance));
     env.extend(resource_variables("MARATHON_APP_RESOURCE", spec.run.resources));
@@ -552,12 +554,13 @@ fn environment(assignment: &Assignment, spec: &AppSpec, address: &str) -> Result
     Ok(env)
 }
 
-/// The value of one of the app's secrets.
+/// Returns the value of one of the app's secrets.
 fn secret_of<'a>(assignment: &'a Assignment, name: &str) -> Result<&'a Clear, SpecError> {
     assignment.secrets.get(name).ok_or_else(|| SpecError::NoSecret { name: name.to_owned() })
 }
 
-/// Variables that are secrets. The engine keeps them as it keeps all others, and shows them to who may ask it.
+/// Returns the variables that hold secrets. Docker stores them like any others, visible to anyone with access to its
+/// API.
 fn secret_variables(
     assignment: &Assignment,
     named: &BTreeMap<String, String>,
@@ -569,7 +572,7 @@ fn secret_variables(
     named.iter().map(variable).collect()
 }
 
-/// What Marathon injects into a pod's container, and over it what the user asked for: the pod, then the container.
+/// Returns Marathon's standard variables for a pod's container, overridden by the pod's and then the container's own.
 fn member_environment(
     assignment: &Assignment,
     spec: &AppSpec,
@@ -630,7 +633,8 @@ fn label_variables<'a>(labels: impl Iterator<Item = (&'a String, &'a String)>) -
     env
 }
 
-/// Where the pod's endpoints are: inside, on the node, and whichever of the two is used inside the pod.
+/// Returns the variables for a pod's endpoints: the container port, the host port, and whichever applies inside the
+/// pod.
 fn endpoint_variables(assignment: &Assignment, spec: &AppSpec) -> Vec<(String, String)> {
     let mut variables = Vec::new();
     for (n, port) in spec.run.ports.iter().enumerate() {
@@ -671,7 +675,7 @@ fn port_variables(assignment: &Assignment, spec: &AppSpec) -> Vec<(String, Strin
     variables
 }
 
-/// A label's name as a part of a variable's: each run of other characters is one `_`, letters are upper case.
+/// Converts a label name for use in a variable name: upper case, with each run of other characters replaced by `_`.
 fn variable_name(label: &str) -> String {
     let mut name = String::with_capacity(label.len());
     let mut gap = false;
@@ -687,7 +691,7 @@ fn variable_name(label: &str) -> String {
     name
 }
 
-/// Sets one allowed parameter, whose value was checked. Every name of [`model::protocol::PARAMETERS`] has its arm.
+/// Applies one allowed and validated parameter. Every name in [`model::protocol::PARAMETERS`] has an arm.
 fn set_parameter(body: &mut ContainerCreateBody, key: &str, value: &str) {
     let text = || Some(value.to_owned());
     let yes = Some(value == "true");
@@ -730,7 +734,7 @@ fn set_parameter(body: &mut ContainerCreateBody, key: &str, value: &str) {
         }
         "oom-score-adj" => host.oom_score_adj = value.parse().ok(),
         "pid" => host.pid_mode = text(),
-        // What is taken away elsewhere is what it asks for.
+        // Undo the default restrictions.
         "privileged" => {
             host.privileged = yes;
             host.cap_drop = None;

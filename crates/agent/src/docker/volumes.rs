@@ -1,7 +1,7 @@
-//! Which directories of the node an app may mount (SEC-8).
+//! Decides which host paths an app may mount.
 //!
-//! What is checked is where a path leads, not how it is written: symbolic links are followed first. That it leads there
-//! still when it is mounted, `bound.rs` sees to.
+//! The check applies to the resolved path, after following symlinks. `bind_mounts.rs` ensures that it cannot change
+//! before the mount.
 
 use super::bound::Wanted;
 use agent_core::mount_point;
@@ -11,65 +11,65 @@ use bollard::models::{
 use model::{Clear, ExternalVolume, VolumeMode};
 use std::path::{Component, Path, PathBuf};
 
-/// Never mounted, whatever is allowed: who writes there owns the node.
+/// Never mounted, even if allowed: write access to these gives control of the node.
 const NEVER: &[&str] =
     &["/proc", "/sys", "/dev", "/etc", "/boot", "/run/docker", "/var/lib/docker", "/run/docker.sock"];
 
-/// Why an app may not mount a directory.
+/// Why a volume cannot be mounted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum VolumeError {
-    /// It is not an absolute path, or has parts that Docker would misread.
+    /// The path is relative, or has components that Docker would misread.
     #[error("volume '{path}' must be an absolute path without '..' and ':'")]
     Malformed {
         /// The path.
         path: String,
     },
-    /// The operator did not allow it.
+    /// The path is outside the allowed directories.
     #[error(
-        "volume '{path}' is not below a directory that this node allows; its agent's volumes_allowed names {allowed}"
+        "volume '{path}' is not under a directory that this node allows (the agent's volumes_allowed: {allowed})"
     )]
     NotAllowed {
-        /// Where the path leads.
+        /// The resolved path.
         path: String,
-        /// What is allowed.
+        /// The allowed directories.
         allowed: String,
     },
-    /// It names something in the sandbox that is not there, or is a link that leads out of it.
-    #[error("volume '{path}' is nothing that was fetched into the sandbox")]
+    /// The path is missing from the sandbox, or is a symlink that leads out of it.
+    #[error("volume '{path}' is not among the files fetched into the sandbox")]
     NotFetched {
         /// The path.
         path: String,
     },
-    /// It could not be opened, or not be mounted for the engine.
+    /// The path could not be opened or staged.
     #[error("volume '{path}' cannot be mounted: {problem}")]
     Bind {
         /// The path.
         path: String,
-        /// Why.
+        /// The reason.
         problem: String,
     },
-    /// It would be mounted where nothing may be.
-    #[error("'{path}' is no path inside a container: it must name a file or directory, without '..' and ':'")]
+    /// The container path is invalid.
+    #[error("'{path}' is not a valid container path: it must name a file or directory, without '..' or ':'")]
     Inside {
         /// The path.
         path: String,
     },
-    /// The operator did not allow its driver.
-    #[error("volume driver '{driver}' is not allowed on this node; its agent's volume_drivers names {allowed}")]
+    /// The volume driver is not allowed.
+    #[error("volume driver '{driver}' is not allowed on this node (the agent's volume_drivers: {allowed})")]
     Driver {
         /// The driver.
         driver: String,
-        /// What is allowed.
+        /// The allowed drivers.
         allowed: String,
     },
-    /// Docker's own driver would mount whatever its options say.
+    /// The `local` driver has options, which could mount any host path.
     #[error("volume '{name}': options are not allowed for Docker's driver 'local', as they could mount any directory")]
     Options {
         /// The volume's name.
         name: String,
     },
-    /// Its name is none.
-    #[error("'{name}' is no name of a Docker volume: 1 to 255 letters, digits, '-', '_', '.'")]
+    /// The volume name is invalid.
+    #[error("'{name}' is not a valid Docker volume name: use 1 to 255 letters, digits, '-', '_' or '.'")]
     Name {
         /// The name.
         name: String,
@@ -82,17 +82,17 @@ impl VolumeError {
     }
 }
 
-/// What a container sees besides its image.
+/// The mounts of a container.
 #[derive(Debug, Default)]
 pub(super) struct Mounted {
-    /// What must be there already.
+    /// The mounts to pass to Docker.
     pub(super) mounts: Vec<Mount>,
-    /// What the agent puts there before: directories and files of the node that an app names.
+    /// The host paths and secrets that the agent must stage first.
     pub(super) wanted: Vec<Wanted>,
 }
 
 impl Mounted {
-    /// One more directory, which must be there.
+    /// Adds a bind mount of an existing path.
     pub(super) fn bind(&mut self, host: &Path, inside: &str, read_only: bool) {
         self.mounts.push(Mount {
             typ: Some(MountType::BIND),
@@ -103,7 +103,7 @@ impl Mounted {
         });
     }
 
-    /// A directory or file of the node, under a place that the engine is given.
+    /// Adds a host path, mounted through its staging path.
     pub(super) fn host(
         &mut self,
         path: &str,
@@ -117,20 +117,20 @@ impl Mounted {
         Ok(())
     }
 
-    /// A file with a secret.
+    /// Adds a secret file.
     pub(super) fn secret(&mut self, value: Clear, place: PathBuf, inside: &str) {
         self.bind(&place, inside, true);
         self.wanted.push(Wanted { path: inside.to_owned(), place, secret: Some(value) });
     }
 
-    /// Puts the mounts where they belong; what is wanted for them is left.
+    /// Stores the mounts in `host_config` and returns those that need staging.
     pub(super) fn put(self, host_config: &mut HostConfig) -> Vec<Wanted> {
         host_config.mounts = (!self.mounts.is_empty()).then_some(self.mounts);
         self.wanted
     }
 }
 
-/// A volume that a Docker volume driver knows by name, where the operator allows the driver.
+/// Builds the mount of a named Docker volume, if its driver is allowed.
 pub(super) fn external(volume: &ExternalVolume, drivers: &[String]) -> Result<Mount, VolumeError> {
     let ExternalVolume { name, driver, options, .. } = volume;
     let inside = mount_point(&volume.container_path).ok_or_else(|| VolumeError::inside(&volume.container_path))?;
@@ -160,13 +160,13 @@ pub(super) fn external(volume: &ExternalVolume, drivers: &[String]) -> Result<Mo
     })
 }
 
-/// Where a path of the node leads, and below which of `allowed` that is.
+/// Resolves a host path. Returns the allowed directory that contains it, and the resolved path.
 pub(super) fn allowed_path(path: &str, allowed: &[PathBuf]) -> Result<(PathBuf, PathBuf), VolumeError> {
     let real = real_path(check_form(path)?);
     Ok((check_below(&real, allowed)?, real))
 }
 
-/// The one of `allowed` that a path without links is below.
+/// Returns the allowed directory that contains a resolved path.
 pub(super) fn check_below(real: &Path, allowed: &[PathBuf]) -> Result<PathBuf, VolumeError> {
     let is_below = |prefix: &Path| real.starts_with(real_path(prefix));
     let harmless = real != Path::new("/")
@@ -189,7 +189,7 @@ fn check_form(path: &str) -> Result<&Path, VolumeError> {
     }
 }
 
-/// Where a path leads: its longest part that exists with all links followed, and the rest, which Docker makes.
+/// Resolves symlinks in the longest existing prefix of a path, and appends the rest.
 fn real_path(path: &Path) -> PathBuf {
     for there in path.ancestors() {
         if let Ok(real) = there.canonicalize() {
@@ -207,7 +207,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     #[test]
-    fn only_what_is_allowed_is_mounted_and_links_do_not_lead_out() {
+    fn rejects_paths_and_symlinks_outside_allowed_directories() {
         let dir = tempfile::tempdir().unwrap();
         let real = dir.path().canonicalize().unwrap();
         std::os::unix::fs::symlink("/etc", real.join("out")).unwrap();
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn an_external_volume_needs_its_driver_allowed_and_docker_s_own_takes_no_options() {
+    fn external_volume_needs_allowed_driver_and_no_local_options() {
         let volume = |name: &str, driver: &str, options: &[(&str, &str)]| ExternalVolume {
             container_path: "/data".into(),
             mode: VolumeMode::Ro,

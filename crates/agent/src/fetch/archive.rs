@@ -1,7 +1,7 @@
-//! Archives, unpacked by hand: only directories, plain files and links that stay inside come out, so much and no more.
+//! Safe archive extraction: only directories, regular files and links that stay inside the sandbox, within size limits.
 //!
-//! No container runs yet that could put a link in the way, and no link of an archive is there before all of its files
-//! are: nothing is written through one.
+//! Nothing is written through a symlink, because no container is running yet and an archive's symlinks are created
+//! after all its files.
 
 use super::copy;
 use super::rules::inside;
@@ -12,51 +12,48 @@ use std::path::{Component, Path, PathBuf};
 use std::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// What an `xz` archive may ask for to be unpacked, KiB: its largest preset needs less.
+/// The memory limit for `xz` in KiB, enough for its largest preset.
 const XZ_MEMORY_KIB: u32 = 128 << 10;
 
-/// No name or link target in an archive is longer, bytes.
+/// Maximum length of a name or link target, in bytes.
 const MAX_NAME: u64 = 64 << 10;
 
-/// No archive has more entries: each costs the node an inode.
+/// Maximum entries per archive, since each uses an inode.
 const MAX_ENTRIES: u32 = 200_000;
 
-/// What headers and padding may take on top of the files, bytes.
+/// The allowance for headers and padding, in bytes.
 const OVERHEAD: u64 = 256 << 20;
 
 /// Why an archive cannot be unpacked.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    /// It cannot be read, or not be written.
+    /// Reading or writing failed.
     #[error("{0}")]
     Io(io::Error),
-    /// A name or a link in it leads out of the sandbox, or is in the way of another.
-    #[error("its entry '{name}' {problem}")]
+    /// An entry leads out of the sandbox or conflicts with another.
+    #[error("entry '{name}' {problem}")]
     Entry {
-        /// Which.
+        /// The entry's name.
         name: String,
-        /// What is wrong with it.
+        /// The reason.
         problem: &'static str,
     },
-    /// It is too large.
-    #[error("it takes more than the operator allows for one instance ([fetch] max_mib)")]
+    /// The size limit was exceeded.
+    #[error("it exceeds the size limit for one instance ([fetch] max_mib)")]
     TooLarge,
     /// It has too many entries.
     #[error("it has more than {MAX_ENTRIES} entries")]
     TooMany,
-    /// It takes too long, or nobody waits any more.
-    #[error("it takes longer than the operator allows ([fetch] timeout_s)")]
+    /// Unpacking timed out or was cancelled.
+    #[error("it exceeds the time limit ([fetch] timeout_s)")]
     TooLong,
 }
 
-/// What an instance may use up.
+/// An instance's remaining fetch budget.
 #[derive(Clone, Debug)]
 pub(super) struct Limits {
-    /// Bytes.
     pub(super) bytes_left: u64,
-    /// Time.
     pub(super) deadline: Instant,
-    /// Nobody waits any more.
     pub(super) called_off: CancellationToken,
 }
 
@@ -71,7 +68,7 @@ impl Limits {
     }
 }
 
-/// What a file is packed as.
+/// An archive format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Tar,
@@ -83,7 +80,7 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    /// By the end of its name, as Mesos tells archives; nothing if it is none.
+    /// Detects the format by file extension, as Mesos does.
     pub(super) fn of(name: &Path) -> Option<Self> {
         let name = name.file_name()?.to_str()?;
         let ends: [(&str, Self); 10] = [
@@ -102,7 +99,7 @@ impl Kind {
     }
 }
 
-/// Unpacks an archive into the sandbox; `.gz` alone becomes the file without that.
+/// Unpacks an archive into the sandbox. A plain `.gz` file is decompressed and loses that extension.
 pub(super) fn unpack(kind: Kind, file: File, name: &Path, sandbox: &Path, limits: &mut Limits) -> Result<(), Error> {
     let file = BufReader::new(file);
     match kind {
@@ -118,12 +115,12 @@ pub(super) fn unpack(kind: Kind, file: File, name: &Path, sandbox: &Path, limits
     }
 }
 
-/// Puts a file into the sandbox as it is.
+/// Copies a file into the sandbox unchanged.
 pub(super) fn put(mut file: File, name: &Path, sandbox: &Path, mode: u32, limits: &mut Limits) -> Result<(), Error> {
     write(&mut file, name, sandbox, mode, limits)
 }
 
-/// What is to be made when all files are there.
+/// Symlinks to create after all files.
 #[derive(Default)]
 struct Links {
     symbolic: Vec<(PathBuf, PathBuf)>,
@@ -136,8 +133,8 @@ impl Links {
         if self.n_entries > MAX_ENTRIES { Err(Error::TooMany) } else { Ok(()) }
     }
 
-    /// Makes the links. Their targets are relative, go up no further than to the sandbox, and then only down: whatever
-    /// they pass on the way down stays inside for the same reason.
+    /// Creates the symlinks. A target must be relative, ascend no higher than the sandbox, and then only descend. Any
+    /// symlink along the way obeys the same rule, so the result stays inside.
     fn make(self, sandbox: &Path) -> Result<(), Error> {
         for (name, target) in self.symbolic {
             let wrong = |problem| Error::Entry { name: name.display().to_string(), problem };
@@ -147,7 +144,7 @@ impl Links {
                     Component::CurDir => {}
                     Component::Normal(_) => downs += 1,
                     Component::ParentDir if downs == 0 => ups += 1,
-                    Component::ParentDir => return Err(wrong("is a link that goes down and up again")),
+                    Component::ParentDir => return Err(wrong("is a link with '..' in the middle of its target")),
                     Component::RootDir | Component::Prefix(_) => return Err(wrong("is a link to an absolute path")),
                 }
             }
@@ -161,7 +158,7 @@ impl Links {
     }
 }
 
-/// Reads a `tar` archive. Long names are read here, as the library would read one of any length into memory.
+/// Unpacks a `tar` archive. Handles long names itself, because the library would read them into memory without a limit.
 fn untar(reader: impl Read, sandbox: &Path, limits: &mut Limits) -> Result<(), Error> {
     use tar::EntryType;
     let limited = reader.take(limits.bytes_left.saturating_add(OVERHEAD));
@@ -218,7 +215,7 @@ fn untar(reader: impl Read, sandbox: &Path, limits: &mut Limits) -> Result<(), E
                 link(&target, &clean(&name)?, sandbox)?;
             }
             EntryType::GNUSparse => return Err(wrong("is sparse; pack it without --sparse")),
-            _ => return Err(wrong("is neither a file nor a directory nor a link")),
+            _ => return Err(wrong("is not a file, directory or link")),
         }
     }
     if archive.into_inner().limit() == 0 {
@@ -247,7 +244,7 @@ fn unzip(file: BufReader<File>, sandbox: &Path, limits: &mut Limits) -> Result<(
             _ if entry.is_dir() => make_dir(&name, sandbox, mode)?,
             0 | 0o100_000 => write(&mut entry, &name, sandbox, mode, limits)?,
             _ => {
-                let problem = "is neither a file nor a directory nor a link";
+                let problem = "is not a file, directory or link";
                 return Err(Error::Entry { name: given.display().to_string(), problem });
             }
         }
@@ -255,19 +252,19 @@ fn unzip(file: BufReader<File>, sandbox: &Path, limits: &mut Limits) -> Result<(
     links.make(sandbox)
 }
 
-/// The whole of a name.
+/// Reads a name of at most [`MAX_NAME`] bytes.
 fn text(reader: &mut dyn Read) -> Result<Vec<u8>, Error> {
     let mut bytes = Vec::new();
     reader.take(MAX_NAME + 1).read_to_end(&mut bytes).map_err(Error::Io)?;
     if bytes.len() as u64 > MAX_NAME {
-        return Err(Error::Io(io::Error::other("a name in it is too long")));
+        return Err(Error::Io(io::Error::other("an entry name is too long")));
     }
     Ok(bytes)
 }
 
 fn path_of(mut bytes: Vec<u8>) -> PathBuf {
     use std::os::unix::ffi::OsStringExt;
-    // GNU tar ends long names with a zero.
+    // GNU tar terminates long names with NUL.
     while bytes.last() == Some(&0) {
         bytes.pop();
     }
@@ -279,14 +276,14 @@ fn clean(name: &Path) -> Result<PathBuf, Error> {
     inside(name).ok_or_else(|| Error::Entry { name: name.display().to_string(), problem })
 }
 
-/// What its owner may do with a file everybody in the container may: only the image knows who they are there. Never
-/// more: `setuid` and the like are left out.
+/// Extends the owner's read and execute bits to everyone, since the container's user is unknown. Drops `setuid` and
+/// similar bits.
 const fn open_mode(mode: u32) -> u32 {
     let owner = mode & 0o500;
     (mode & 0o777) | owner | owner >> 3 | owner >> 6
 }
 
-/// A directory, and those above it.
+/// Creates a directory and its parents.
 fn make_dir(name: &Path, sandbox: &Path, mode: u32) -> Result<(), Error> {
     let mut path = sandbox.to_owned();
     for part in name.components() {
@@ -294,12 +291,12 @@ fn make_dir(name: &Path, sandbox: &Path, mode: u32) -> Result<(), Error> {
         match fs::symlink_metadata(&path) {
             Ok(there) if there.is_dir() => {}
             Ok(_) => {
-                let problem = "is below something that is no directory";
+                let problem = "has a parent that is not a directory";
                 return Err(Error::Entry { name: name.display().to_string(), problem });
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 DirBuilder::new().mode(0o700).create(&path).map_err(Error::Io)?;
-                // Whatever the agent's own mask is.
+                // Independent of the agent's umask.
                 fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).map_err(Error::Io)?;
             }
             Err(error) => return Err(Error::Io(error)),
@@ -308,7 +305,7 @@ fn make_dir(name: &Path, sandbox: &Path, mode: u32) -> Result<(), Error> {
     fs::set_permissions(&path, fs::Permissions::from_mode(open_mode(mode | 0o700))).map_err(Error::Io)
 }
 
-/// Where something of this name goes: its directory is there, and nothing else is.
+/// Returns the path for an entry, after creating its parent and removing any existing file.
 fn room_for(name: &Path, sandbox: &Path) -> Result<PathBuf, Error> {
     if let Some(parent) = name.parent().filter(|it| !it.as_os_str().is_empty()) {
         let there = fs::symlink_metadata(sandbox.join(parent)).is_ok_and(|it| it.is_dir());
@@ -319,9 +316,9 @@ fn room_for(name: &Path, sandbox: &Path) -> Result<PathBuf, Error> {
     let path = sandbox.join(name);
     match fs::symlink_metadata(&path) {
         Ok(there) if there.is_dir() => {
-            Err(Error::Entry { name: name.display().to_string(), problem: "is in the place of a directory" })
+            Err(Error::Entry { name: name.display().to_string(), problem: "conflicts with a directory" })
         }
-        // A later entry of one name is the one that counts, as for tar itself.
+        // As in tar, the last entry with a name wins.
         Ok(_) => fs::remove_file(&path).map(|()| path).map_err(Error::Io),
         Err(_) => Ok(path),
     }
@@ -339,12 +336,12 @@ fn write(from: &mut dyn Read, name: &Path, sandbox: &Path, mode: u32, limits: &m
     file.set_permissions(fs::Permissions::from_mode(open_mode(mode))).map_err(Error::Io)
 }
 
-/// A second name of a file that came out before.
+/// Creates a hard link to an already extracted file.
 fn link(target: &Path, name: &Path, sandbox: &Path) -> Result<(), Error> {
     let there = sandbox.join(target);
     let is_file = fs::symlink_metadata(&there).is_ok_and(|it| it.is_file());
     if !is_file || passes_link(target, sandbox) {
-        let problem = "is a link to something that is no file of the archive";
+        let problem = "is a hard link to something other than a file in the archive";
         return Err(Error::Entry { name: name.display().to_string(), problem });
     }
     if target == name {

@@ -1,4 +1,4 @@
-//! Fetched files that are kept for the next instance: the oldest go first when there are too many.
+//! A least-recently-used cache of fetched files.
 
 use crate::dirs::private;
 use std::fs::{self, DirBuilder, File};
@@ -7,7 +7,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-/// What is kept, by its URI.
+/// Cached files, keyed by URI.
 #[derive(Clone)]
 pub(super) struct Cache {
     dir: PathBuf,
@@ -19,20 +19,20 @@ impl Cache {
         Self { dir: dir.to_owned(), max_bytes }
     }
 
-    /// What was kept of this URI.
+    /// Opens the cached file for `uri`, if there is one.
     pub(super) fn find(&self, uri: &str) -> Option<File> {
         let path = self.path(uri);
-        // Two URIs of one sum are still two.
+        // Guard against hash collisions.
         let same = fs::read_to_string(path.with_extension("uri")).is_ok_and(|it| it == uri);
         let file = same.then(|| File::open(&path).ok()).flatten()?;
         let _ = file.set_modified(SystemTime::now());
         Some(file)
     }
 
-    /// Keeps this file; a cache that cannot be written is none, and no reason to fail.
+    /// Adds a file to the cache. A failure is only logged.
     pub(super) fn keep(&self, uri: &str, file: &Path) {
         if let Err(error) = self.try_keep(uri, file) {
-            tracing::warn!(dir = %self.dir.display(), %error, "cannot keep a fetched file");
+            tracing::warn!(dir = %self.dir.display(), %error, "cannot cache a fetched file");
         }
     }
 
@@ -40,10 +40,10 @@ impl Cache {
         DirBuilder::new().recursive(true).mode(0o700).create(&self.dir)?;
         let path = self.path(uri);
         let name = path.with_extension("uri");
-        // Without its name nothing is found: it goes first and comes last.
+        // An entry is visible only with its URI file, so remove that first and write it last.
         let _ = fs::remove_file(&name);
         let _ = fs::remove_file(&path);
-        // Another name of the same file costs no room; on another disk it is copied.
+        // A hard link takes no space; copy across file systems.
         fs::hard_link(file, &path).or_else(|_| fs::copy(file, &path).map(drop))?;
         private().create(true).truncate(true).write(true).open(&name)?.write_all(uri.as_bytes())?;
         self.shrink()
@@ -82,7 +82,7 @@ mod tests {
     use std::io::Read;
 
     #[test]
-    fn what_is_kept_is_found_until_there_is_too_much() {
+    fn evicts_least_recently_used_files() {
         let dir = tempfile::tempdir().unwrap();
         let cache = Cache::new(&dir.path().join("cache"), 10);
         let put = |uri: &str, content: &str| {
@@ -103,8 +103,8 @@ mod tests {
         assert_eq!(get("a").as_deref(), Some("new"));
         std::thread::sleep(std::time::Duration::from_millis(20));
         put("c", "abcdef");
-        assert_eq!((get("b"), get("c").as_deref()), (None, Some("abcdef")), "the least used goes");
+        assert_eq!((get("b"), get("c").as_deref()), (None, Some("abcdef")), "the least recently used file is evicted");
         fs::write(cache.path("c").with_extension("uri"), "other").unwrap();
-        assert_eq!(get("c"), None, "another URI of the same sum");
+        assert_eq!(get("c"), None, "a different URI with the same hash");
     }
 }

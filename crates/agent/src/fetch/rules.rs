@@ -1,4 +1,4 @@
-//! What may be fetched, from where, and what it is called then: pure.
+//! Pure rules for what may be fetched and where it is stored.
 
 use model::Fetch;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -6,57 +6,59 @@ use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 use url::Url;
 
-/// What an operator allows apps to fetch.
+/// The operator's fetch policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FetchConfig {
-    /// Anything at all.
+    /// Whether fetching is allowed.
     pub enabled: bool,
-    /// Only addresses that begin so; any, if there is none.
+    /// Allowed URI prefixes. Empty allows any.
     pub uris: Vec<String>,
-    /// Directories of the node whose files may be fetched.
+    /// Local directories from which files may be fetched.
     pub files: Vec<PathBuf>,
-    /// Which addresses names may lead to.
+    /// The networks that host names may resolve to.
     pub reach: Reach,
-    /// The certificates of CAs that are trusted beside those of the internet, for `https`.
+    /// A file of CAs to trust for `https`, in addition to the public ones.
     pub ca_file: Option<PathBuf>,
-    /// What the files of one instance may take, unpacked, bytes.
+    /// The limit on one instance's unpacked files, in bytes.
     pub max_bytes: u64,
-    /// What all of them may take.
+    /// The time limit for all of an instance's files.
     pub timeout: Duration,
-    /// What the files that are kept for the next instance may take together, bytes.
+    /// The cache size in bytes.
     pub cache_bytes: u64,
 }
 
-/// Which addresses may be fetched from.
+/// The networks that files may be fetched from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reach {
-    /// Those of the internet.
+    /// Public addresses only.
     Public,
-    /// Also those of private networks.
+    /// Also private networks.
     Private,
-    /// Also link-local ones and the node's own, but for the metadata services of clouds, which give keys away.
+    /// Also link-local addresses and the node's own. Cloud metadata services stay blocked, because they hand out
+    /// credentials.
     Any,
 }
 
-/// Why something may not be fetched.
+/// Why a fetch is not allowed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Error {
-    #[error("this node fetches no files for apps; its agent's [fetch] enabled is not set")]
+    #[error("fetching is disabled on this node: set the agent's [fetch] enabled")]
     Off,
-    #[error("'{uri}' cannot be fetched: {problem}")]
+    #[error("cannot fetch '{uri}': {problem}")]
     Malformed { uri: String, problem: &'static str },
-    #[error("{uri} is not among what this node may fetch; its agent's [fetch] uris names {allowed}")]
+    #[error("{uri} is not allowed on this node (the agent's [fetch] uris: {allowed})")]
     Uri { uri: String, allowed: String },
-    #[error("{uri} leads to {address}, which this node may not fetch from; its agent's [fetch] reach is {reach:?}")]
+    #[error("{uri} resolves to {address}, which this node may not fetch from (the agent's [fetch] allowed_networks: \
+             {reach:?})")]
     Address { uri: String, address: IpAddr, reach: Reach },
-    #[error("{uri} leads to {address}, which this node may not fetch from: clouds give keys away there")]
+    #[error("{uri} resolves to {address}, which this node may not fetch from: it is a cloud metadata service")]
     Metadata { uri: String, address: IpAddr },
     #[error(
-        "{uri} leads to {address}, which this node may not fetch from: it is the node's own. Its agent's [fetch] uris \
-         can name the server, or reach be \"any\""
+        "{uri} resolves to {address}, which this node may not fetch from: it is the node's own address. List the \
+         server in the agent's [fetch] uris, or set allowed_networks to \"any\""
     )]
     Own { uri: String, address: IpAddr },
-    #[error("{} is not below a directory that this node may fetch from; its agent's [fetch] files names {allowed}", path.display())]
+    #[error("{} is not under a directory that this node may fetch from (the agent's [fetch] files: {allowed})", path.display())]
     File { path: PathBuf, allowed: String },
     #[error("destPath '{path}' must be a relative path without '..'")]
     Destination { path: String },
@@ -65,13 +67,13 @@ pub(crate) enum Error {
 /// Where a file comes from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Source {
-    /// A server.
+    /// An HTTP server.
     Web(Url),
-    /// The node itself.
+    /// A local file.
     File(PathBuf),
 }
 
-/// Where a URI leads, if that is allowed.
+/// Parses a URI and checks that it is allowed.
 pub(super) fn source(config: &FetchConfig, uri: &str) -> Result<Source, Error> {
     if !config.enabled {
         return Err(Error::Off);
@@ -80,22 +82,22 @@ pub(super) fn source(config: &FetchConfig, uri: &str) -> Result<Source, Error> {
     if uri.starts_with('/') {
         return Ok(Source::File(PathBuf::from(uri)));
     }
-    let url = Url::parse(uri).map_err(|_| malformed("it is no URI"))?;
+    let url = Url::parse(uri).map_err(|_| malformed("it is not a valid URI"))?;
     match url.scheme() {
         "http" | "https" => redirect(config, url).map(Source::Web),
-        "file" => url.to_file_path().map(Source::File).map_err(|()| malformed("it names another machine")),
-        _ => Err(malformed("its scheme is none of http, https and file")),
+        "file" => url.to_file_path().map(Source::File).map_err(|()| malformed("it names another host")),
+        _ => Err(malformed("its scheme must be http, https or file")),
     }
 }
 
-/// A web address, if it is allowed: the first, and each that it redirects to.
+/// Checks an HTTP URL, either the original or a redirect target.
 pub(super) fn redirect(config: &FetchConfig, url: Url) -> Result<Url, Error> {
     let malformed = |problem| Error::Malformed { uri: shown(url.as_str()), problem };
     if !matches!(url.scheme(), "http" | "https") {
-        return Err(malformed("it redirects to something else than http and https"));
+        return Err(malformed("it redirects to a scheme other than http or https"));
     }
     if !url.username().is_empty() || url.password().is_some() {
-        return Err(malformed("it has a user name or a password in it"));
+        return Err(malformed("it contains a user name or password"));
     }
     if config.uris.is_empty() || config.uris.iter().any(|it| begins(&url, it)) {
         Ok(url)
@@ -104,7 +106,7 @@ pub(super) fn redirect(config: &FetchConfig, url: Url) -> Result<Url, Error> {
     }
 }
 
-/// Whether an address begins with an allowed one: the same server, and a path below its path.
+/// Returns whether `url` has the same origin as `prefix` and a path under it.
 fn begins(url: &Url, prefix: &str) -> bool {
     let Ok(prefix) = Url::parse(prefix) else { return false };
     let server = |it: &Url| (it.scheme().to_owned(), it.host_str().map(str::to_owned), it.port_or_known_default());
@@ -113,7 +115,7 @@ fn begins(url: &Url, prefix: &str) -> bool {
         && rest.is_some_and(|it| prefix.path().ends_with('/') || it.is_empty() || it.starts_with('/'))
 }
 
-/// Addresses at which clouds tell a machine about itself, and give it keys, beside those in [`METADATA_NETS`].
+/// Cloud metadata services, which hand out credentials. See also [`METADATA_NETS`].
 const METADATA: [IpAddr; 15] = [
     // AWS, Azure, Google, OpenStack, DigitalOcean, Hetzner, Oracle, IBM, Linode, Vultr and most others.
     v4(169, 254, 169, 254),
@@ -124,7 +126,7 @@ const METADATA: [IpAddr; 15] = [
     v4(169, 254, 0, 23),
     // Scaleway.
     v4(169, 254, 42, 42),
-    // Azure: the WireServer, which looks like any other address of the internet.
+    // Azure's WireServer, which has a public address.
     v4(168, 63, 129, 16),
     // Alibaba.
     v4(100, 100, 100, 200),
@@ -146,7 +148,7 @@ const METADATA: [IpAddr; 15] = [
     v6([0xfd00, 0xc1, 0, 0, 0, 0, 0xa9fe, 0xa9fe]),
 ];
 
-/// All services of AWS to its machines: metadata, pod identity, names, time.
+/// The AWS range for instance services: metadata, pod identity, DNS and time.
 const METADATA_NETS: [[u16; 2]; 1] = [[0xfd00, 0xec2]];
 
 const fn v4(a: u8, b: u8, c: u8, d: u8) -> IpAddr {
@@ -157,12 +159,12 @@ const fn v6(it: [u16; 8]) -> IpAddr {
     IpAddr::V6(Ipv6Addr::new(it[0], it[1], it[2], it[3], it[4], it[5], it[6], it[7]))
 }
 
-/// The addresses of this machine, as networks: an address and how many of its bits count.
+/// This host's addresses, each with its prefix length.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Own(Vec<(IpAddr, u8)>);
 
 impl Own {
-    /// As they are now, in the words of the kernel, and the one under which others reach the node.
+    /// Reads the current addresses from the kernel, and adds the node's advertised address.
     pub(super) fn now(reached_at: &str) -> Self {
         let read = |it| std::fs::read_to_string(it).unwrap_or_default();
         let mut own = Self::of(&read("/proc/net/fib_trie"), &read("/proc/net/if_inet6"));
@@ -170,7 +172,7 @@ impl Own {
         own
     }
 
-    /// What `/proc/net/fib_trie` and `/proc/net/if_inet6` say.
+    /// Parses `/proc/net/fib_trie` and `/proc/net/if_inet6`.
     fn of(fib_trie: &str, if_inet6: &str) -> Self {
         let mut own = Vec::new();
         let mut last = None;
@@ -198,7 +200,7 @@ impl Own {
     }
 }
 
-/// Whether what an address leads to may be fetched from.
+/// Checks that a resolved address may be fetched from.
 pub(super) fn address_allowed(config: &FetchConfig, url: &Url, address: IpAddr, own: &Own) -> Result<(), Error> {
     let uri = || shown(url.as_str());
     for address in leads_to(address) {
@@ -206,7 +208,7 @@ pub(super) fn address_allowed(config: &FetchConfig, url: &Url, address: IpAddr, 
         if METADATA.contains(&address) || matches!(address, IpAddr::V6(it) if is_net(it)) {
             return Err(Error::Metadata { uri: uri(), address });
         }
-        // Servers that the operator names by `uris` are named; every address that is asked is among them.
+        // If `uris` is set, the URL has already matched it, so the operator named this server.
         if own.has(address) && config.uris.is_empty() && config.reach != Reach::Any {
             return Err(Error::Own { uri: uri(), address });
         }
@@ -218,7 +220,7 @@ pub(super) fn address_allowed(config: &FetchConfig, url: &Url, address: IpAddr, 
     }
 }
 
-/// The addresses at which a packet to this one may arrive: itself, and the IPv4 address that it carries.
+/// Returns the address and any IPv4 address embedded in it, since a packet may reach either.
 fn leads_to(address: IpAddr) -> impl Iterator<Item = IpAddr> {
     let address = address.to_canonical();
     let inner = match address {
@@ -226,9 +228,9 @@ fn leads_to(address: IpAddr) -> impl Iterator<Item = IpAddr> {
         IpAddr::V6(it) => match it.segments() {
             [0x64, 0xff9b, .., g, h] => Some((g, h)),
             [0x2002, b, c, ..] => Some((b, c)),
-            // Teredo, whose client's address is written inverted.
+            // Teredo, which inverts the client's address.
             [0x2001, 0, .., g, h] => Some((!g, !h)),
-            // ISATAP, and the old form of an IPv4 address.
+            // ISATAP and IPv4-compatible addresses.
             [.., 0 | 0x200, 0x5efe, g, h] | [0, 0, 0, 0, 0, 0, g, h] if (g, h) != (0, 1) && (g, h) != (0, 0) => {
                 Some((g, h))
             }
@@ -239,7 +241,7 @@ fn leads_to(address: IpAddr) -> impl Iterator<Item = IpAddr> {
     std::iter::once(address).chain(inner)
 }
 
-/// The least reach that an address needs; nothing is enough for those that are no single machine's.
+/// Returns the lowest setting that allows an address, or `None` if it is not unicast.
 fn needed(address: IpAddr) -> Option<Reach> {
     let [least, carried] = {
         let mut all = leads_to(address).map(least);
@@ -254,7 +256,7 @@ fn least(address: IpAddr) -> Option<Reach> {
             let [a, b, c, _] = it.octets();
             match (a, b, c) {
                 (224.., ..) => None,
-                // 192.0.0: for protocols.
+                // 192.0.0.0/24 is reserved for protocol assignments.
                 (169, 254, _) | (192, 0, 0) => Some(Reach::Any),
                 (0 | 10 | 127, ..) | (172, 16..=31, _) | (192, 168, _) | (100, 64..=127, _) | (198, 18 | 19, _) => {
                     Some(Reach::Private)
@@ -265,7 +267,7 @@ fn least(address: IpAddr) -> Option<Reach> {
         IpAddr::V6(it) => match it.segments() {
             [0xff00..=0xffff, ..] => None,
             [0xfe80..=0xfebf, ..] => Some(Reach::Any),
-            // 64:ff9b:1::/48 is for translators inside of a network.
+            // 64:ff9b:1::/48 is for local NAT64.
             [0xfc00..=0xfdff | 0xfec0..=0xfeff, ..] | [0x64, 0xff9b, 1, ..] | [0, 0, 0, 0, 0, 0, ..] => {
                 Some(Reach::Private)
             }
@@ -274,7 +276,7 @@ fn least(address: IpAddr) -> Option<Reach> {
     }
 }
 
-/// Whether a file that was opened under one path, and is really at another, may be fetched.
+/// Checks that a file opened as `path`, which resolved to `real`, is allowed.
 pub(super) fn file_allowed(config: &FetchConfig, path: &Path, real: &Path) -> Result<(), Error> {
     let is_below = |dir: &PathBuf| real.starts_with(dir.canonicalize().as_ref().unwrap_or(dir));
     if config.files.iter().any(is_below) {
@@ -285,7 +287,7 @@ pub(super) fn file_allowed(config: &FetchConfig, path: &Path, real: &Path) -> Re
     Err(Error::File { path: path.to_owned(), allowed })
 }
 
-/// Where the file goes in the sandbox: its `destPath`, or the last part of its URI's path.
+/// Returns the file's path in the sandbox: its `destPath`, or the last segment of the URI's path.
 pub(super) fn destination(fetch: &Fetch) -> Result<PathBuf, Error> {
     let last = || {
         let path = fetch.uri.split(['?', '#']).next().unwrap_or_default();
@@ -296,7 +298,7 @@ pub(super) fn destination(fetch: &Fetch) -> Result<PathBuf, Error> {
     inside(Path::new(&name)).ok_or(Error::Destination { path: name })
 }
 
-/// A path that is below wherever it is put; nothing if it could be elsewhere. `./` is left out.
+/// Normalizes a relative path. Returns `None` if it could escape its base directory.
 pub(super) fn inside(path: &Path) -> Option<PathBuf> {
     let mut clean = PathBuf::new();
     for part in path.components() {
@@ -310,7 +312,7 @@ pub(super) fn inside(path: &Path) -> Option<PathBuf> {
     (plain && !clean.as_os_str().is_empty()).then_some(clean)
 }
 
-/// A URI for people: what is secret of it mostly stands in its query, or before an `@`.
+/// Removes the query, fragment and credentials from a URI, since they may hold secrets.
 pub(super) fn shown(uri: &str) -> String {
     let uri = uri.split(['?', '#']).next().unwrap_or_default();
     match uri.split_once("://") {
@@ -341,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_begins_as_allowed_is_fetched() {
+    fn allows_only_listed_uri_prefixes() {
         let uris = vec!["https://files.example/apps".to_owned(), "http://10.0.0.1:8081/".to_owned()];
         let config = FetchConfig { uris, ..config() };
         for (uri, allowed) in [
@@ -368,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_are_judged_by_where_they_lead() {
+    fn classifies_addresses_including_embedded_ipv4() {
         for (address, least) in [
             ("93.184.216.34", Some(Reach::Public)),
             ("2606:2800:220:1::1", Some(Reach::Public)),
@@ -398,11 +400,11 @@ mod tests {
             assert_eq!(needed(address.parse().unwrap()), least, "{address}");
         }
         let odd = Url::parse("http://0x7f.1/").unwrap();
-        assert_eq!(odd.host_str(), Some("127.0.0.1"), "odd spellings are read before they are judged");
+        assert_eq!(odd.host_str(), Some("127.0.0.1"), "unusual notations are normalized before the check");
     }
 
     #[test]
-    fn metadata_services_are_never_asked() {
+    fn always_blocks_metadata_services() {
         let anything = FetchConfig { reach: Reach::Any, uris: vec!["http://a.example/".into()], ..config() };
         let url = Url::parse("http://a.example/").unwrap();
         for address in [
@@ -430,7 +432,7 @@ mod tests {
     }
 
     #[test]
-    fn the_node_itself_is_asked_only_where_the_operator_says_so() {
+    fn blocks_own_addresses_unless_allowed() {
         let trie = "Main:\n  +-- 0.0.0.0/0 3 0 5\n     |-- 0.0.0.0\n        /0 universe UNICAST\n     |-- 10.1.0.0\n        /16 link UNICAST\nLocal:\n  +-- 0.0.0.0/0 3 0 5\n     |-- 10.1.2.3\n        /32 host LOCAL\n     |-- 10.1.255.255\n        /32 link BROADCAST\n     |-- 127.0.0.0\n        /8 host LOCAL\n     |-- 203.0.113.64\n        /26 host LOCAL\n";
         let inet6 = "fd000000000000000000000000000005 02 40 00 80     eth0\n";
         let own = Own::of(trie, inet6);
@@ -463,7 +465,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_has_a_name_and_stays_below() {
+    fn destination_stays_inside_sandbox() {
         let fetch = |uri: &str, dest: Option<&str>| Fetch {
             uri: uri.into(),
             extract: true,
@@ -490,7 +492,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_shown_keeps_secrets() {
+    fn displayed_uri_omits_secrets() {
         assert_eq!(shown("https://me:secret@a.example/b?token=secret#secret"), "https://a.example/b");
         assert_eq!(shown("/etc/a"), "/etc/a");
     }

@@ -1,7 +1,7 @@
-//! Answers a member that asks what containers wrote.
+//! Serves log queries from servers.
 //!
-//! A thread reads the files and hands over what it found, a little at a time; what the connection does not take it waits
-//! with. So a reader that is slow costs one thread that sleeps, and nobody else anything.
+//! A thread reads the files in batches and blocks while the connection is full, so a slow client costs only one
+//! sleeping thread.
 
 use super::shelf::{Found, Shelf};
 use super::{Cursor, Filter, Gap, Item, Limits, Merge, Reader, exact};
@@ -17,24 +17,24 @@ use std::time::{Duration, Instant, SystemTime};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
-/// A member that takes nothing for so long is gone; a reader may pause.
+/// The send timeout. It is long because a client may pause.
 const TAKEN_WITHIN: Duration = Duration::from_mins(5);
-/// The newest so many containers are read for one question: each has files open.
+/// Maximum containers per query, since each holds files open. The most recently written are chosen.
 const CONTAINERS_MAX: usize = 256;
-/// So much is read, and handed over, at once.
+/// The size of one batch.
 const LIMITS: Limits = Limits { n_lines: 1_000, n_bytes: 256 << 10 };
-/// From one look at files that had nothing more to the next.
+/// The polling interval at the end of the files.
 const POLL_EVERY: Duration = Duration::from_millis(100);
-/// From one look for new containers to the next; also the longest silence.
+/// The interval between checks for new containers, and between keepalives.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// Who follows is told what happens now: farther behind than so many bytes of a container's log it jumps ahead.
+/// A following reader skips ahead when it is more than this many bytes behind.
 const BEHIND_MAX: u64 = 8 << 20;
-/// The engine stamps a line some time before it is in the file, nanoseconds.
+/// The allowance for the delay between Docker timestamping a line and writing it, in nanoseconds.
 const WRITTEN_WITHIN_NS: u64 = 50_000_000;
 /// A file's modification time can be this much earlier than its last line.
 const MTIME_PRECISION: Duration = Duration::from_secs(2);
 
-/// Tells a member over its connection what it asks for, until it hangs up.
+/// Streams the requested logs until they end or the server disconnects.
 pub(crate) async fn answer(shelf: &Shelf, docker: &Docker, query: LogQuery, link: Link<Stream>) -> Result<(), Error> {
     shelf.refresh(docker).await;
     let (answers, mut inbox) = mpsc::channel(2);
@@ -44,7 +44,7 @@ pub(crate) async fn answer(shelf: &Shelf, docker: &Docker, query: LogQuery, link
     loop {
         let answer = tokio::select! {
             answer = inbox.recv() => answer,
-            // The member says nothing more: this is its end.
+            // The server sends nothing more, so any read result means that it disconnected.
             _ = receiver.receive_encoded() => return Ok(()),
         };
         let Some(answer) = answer else { return Ok(()) };
@@ -52,7 +52,7 @@ pub(crate) async fn answer(shelf: &Shelf, docker: &Docker, query: LogQuery, link
     }
 }
 
-/// Tells all that is asked for, until nobody listens.
+/// Sends the requested logs until they end or the receiver is dropped.
 fn tell(shelf: &Shelf, captures: &Captures, query: LogQuery, answers: &mpsc::Sender<LogAnswer>) {
     if exact::send_captured(captures, &query, |it| answers.blocking_send(LogAnswer::Lines(it)).map_err(drop)).is_err() {
         return;
@@ -79,7 +79,7 @@ fn tell(shelf: &Shelf, captures: &Captures, query: LogQuery, answers: &mpsc::Sen
         is_first: true,
         query,
     };
-    // Whoever listened is gone: so is the reason to read on.
+    // The only error is a disconnected client.
     let _ = telling.run(answers);
 }
 
@@ -89,15 +89,15 @@ struct Telling<'a> {
     query: LogQuery,
     filter: Filter,
     merge: Merge<LogSource>,
-    /// Whose logs were opened.
+    /// The logs that were opened.
     apps: BTreeMap<LogSource, LogFrom>,
-    /// Those whose end is known.
+    /// The logs that will get no more lines.
     finished: BTreeSet<LogSource>,
     skipped: Vec<LogSkipped>,
     is_first: bool,
 }
 
-/// Nobody listens any more.
+/// The client disconnected.
 struct Gone;
 
 impl Telling<'_> {
@@ -145,7 +145,7 @@ impl Telling<'_> {
         }
     }
 
-    /// Opens the logs that are asked for and not read yet, and takes note of those that have ended.
+    /// Opens newly matching logs and marks those that have ended.
     fn look(&mut self) {
         let mut found = self.shelf.find(&self.query);
         let needs_log = |source: &LogSource| !exact::replaces_log(self.captures, &self.query, source);
@@ -157,13 +157,14 @@ impl Telling<'_> {
         }
         if self.is_first {
             for source in self.shelf.without_file(&self.query).into_iter().filter(needs_log) {
-                let reason = "its log driver keeps no file: `docker logs` on its node may have its lines".to_owned();
+                let reason = "its log driver writes no file: try `docker logs` on its node".to_owned();
                 self.skipped.push(LogSkipped { source, lines: None, reason });
             }
             found.sort_by_cached_key(|it| std::cmp::Reverse(modified(it)));
             for it in found.drain(CONTAINERS_MAX.min(found.len())..) {
                 let reason =
-                    format!("only the {CONTAINERS_MAX} containers that wrote last are read at once: name an instance");
+                    format!("only the {CONTAINERS_MAX} most recently active containers are read at once: specify an \
+                         instance");
                 self.skipped.push(LogSkipped { source: it.source, lines: None, reason });
             }
         }
@@ -209,7 +210,7 @@ impl Telling<'_> {
         for (source, item) in items {
             match item {
                 Item::Gap(Gap { lines, .. }) => {
-                    let reason = "they came faster than they were read, or are gone".to_owned();
+                    let reason = "they were written faster than they could be read, or were deleted".to_owned();
                     res.skipped.push(LogSkipped { source, lines, reason });
                 }
                 Item::Line(line) => {

@@ -4,7 +4,7 @@ use model::Stream;
 use serde::Deserialize;
 use std::borrow::Cow;
 
-/// One line of the file, or a piece of it.
+/// One entry: a line of output, or part of a long one.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Entry<'a> {
     pub(super) log: Cow<'a, str>,
@@ -12,13 +12,13 @@ pub(super) struct Entry<'a> {
     pub(super) time_ns: u64,
 }
 
-/// How every entry begins. In an entry's text it cannot be: quotes are escaped there.
+/// The start of every entry. It cannot occur inside the text, where quotes are escaped.
 const OPENING: &[u8] = br#"{"log":""#;
 
 impl<'a> Entry<'a> {
-    /// Takes a line of the file, without its line feed. `attrs`, which a container's log options ask for, are left out.
+    /// Parses one line of the file, without its line feed. Ignores the optional `attrs`.
     pub(super) fn parse(raw: &'a [u8]) -> Option<Self> {
-        /// As the engine writes it: in this order, an empty `log` left out.
+        /// Docker's format: fields in this order, with an empty `log` omitted.
         #[derive(Deserialize)]
         struct Written<'a> {
             #[serde(borrow, default)]
@@ -31,15 +31,14 @@ impl<'a> Entry<'a> {
         Some(Self { log, stream, time_ns: parse_time(time.as_bytes())? })
     }
 
-    /// The whole entry at the end of a line that begins with the torn rest of another: what an engine writes after a
-    /// power cut, it writes right behind what the disk has kept.
+    /// Recovers a complete entry that follows a torn one on the same line, as happens after a power loss.
     pub(super) fn salvage(raw: &'a [u8]) -> Option<Self> {
         let start = raw.windows(OPENING.len()).rposition(|it| it == OPENING)?;
         Self::parse(&raw[start..])
     }
 }
 
-/// Nanoseconds since the Unix epoch, of `2026-11-28T12:27:05.96145Z`: UTC, as many decimals as it needs.
+/// Parses a UTC time such as `2026-11-28T12:27:05.96145Z` into Unix nanoseconds.
 pub(super) fn parse_time(text: &[u8]) -> Option<u64> {
     let (date_and_time, rest) = text.split_at_checked("yyyy-MM-ddTHH:mm:ss".len())?;
     let number = |from: usize, to: usize| digits(&date_and_time[from..to]);
@@ -79,7 +78,7 @@ fn days_of(year: u64, month: u64) -> u64 {
     }
 }
 
-/// Days from the epoch to the first of that month.
+/// Returns the days from the epoch to the first of that month.
 fn days_before(year: u64, month: u64) -> u64 {
     const BEFORE: [u64; 12] = [0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334];
     /// Leap days before 1970.

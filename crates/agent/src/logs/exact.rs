@@ -8,7 +8,7 @@ use model::protocol::{LogFrom, LogLines, LogPlace, LogQuery, LogSkipped, LogSour
 /// The `inode` of a position in a capture, which distinguishes it from a position in a log file.
 const CAPTURE: u64 = u64::MAX;
 
-/// Whether the query gets this container's output from a capture, so that its log file must be left out.
+/// Returns whether the query gets this container's output from a capture, so that its log file must be skipped.
 pub(super) fn replaces_log(captures: &Captures, query: &LogQuery, source: &LogSource) -> bool {
     query.exact
         && match query.after.get(source) {

@@ -1,4 +1,4 @@
-//! One file of a log, plain or compressed, held open: it can be read to its end whatever becomes of its name.
+//! One plain or compressed log file. It is held open, so it stays readable after a rename or deletion.
 
 use super::entry::Entry;
 use flate2::bufread::MultiGzDecoder;
@@ -8,7 +8,7 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 use std::sync::Arc;
 
-/// Longer entries are none of the engine's: 16 KiB of NULs are 96 KiB in JSON, and labels may come on top.
+/// Docker writes no longer entries: 16 KiB of NULs take 96 KiB in JSON, plus labels.
 pub(super) const ENTRY_LEN_MAX: usize = 256 * 1024;
 
 /// An open file.
@@ -17,9 +17,9 @@ pub(super) struct LogFile {
     bytes: Bytes,
     pub(super) inode: u64,
     beginning: Beginning,
-    /// It is compressed, and could not be read to its end.
+    /// The compressed data could not be read to its end.
     pub(super) is_damaged: bool,
-    /// Before it there may have been files that were never opened.
+    /// Earlier files may have been rotated away unread.
     pub(super) is_behind_gap: bool,
 }
 
@@ -29,26 +29,26 @@ enum Bytes {
     Compressed { file: Arc<File>, len: u64, decoder: Option<Box<Decoder>> },
 }
 
-/// Unpacks from the beginning on.
+/// Decompresses sequentially from the start.
 #[derive(Debug)]
 struct Decoder {
     stream: MultiGzDecoder<BufReader<FromStart>>,
     offset: u64,
 }
 
-/// A file's bytes from its start, with a position that is not shared.
+/// Reads a file from its start, with an independent position.
 #[derive(Debug)]
 struct FromStart {
     file: Arc<File>,
     offset: u64,
 }
 
-/// What a file begins with.
+/// The first entry of a file, if any.
 #[derive(Clone, Copy, Debug)]
 enum Beginning {
-    /// Nothing yet, as far as it was looked at.
+    /// The file had no complete entry when last checked.
     Unwritten,
-    /// Nothing that can be read.
+    /// No entry could be parsed.
     Unreadable,
     Entry(First),
 }
@@ -56,18 +56,18 @@ enum Beginning {
 /// A file's first entry.
 #[derive(Clone, Copy, Debug)]
 struct First {
-    /// Its time.
+    /// Its timestamp.
     born_ns: u64,
-    /// Where it ends, and the last bytes of it: with its time in them they are another file's never.
+    /// Its end offset and last bytes. They include the timestamp, so they identify the file.
     end: u64,
     mark: [u8; MARK_LEN],
 }
 
-/// `"time":"2026-11-28T12:27:05Z"}` and its line feed are not shorter.
+/// The minimum length of `"time":"2026-11-28T12:27:05Z"}` and its line feed.
 const MARK_LEN: usize = 31;
 
 impl LogFile {
-    /// Opens it, if it is there.
+    /// Opens the file, or returns `None` if it does not exist.
     pub(super) fn open(path: &Path, is_compressed: bool) -> io::Result<Option<Self>> {
         let file = match File::open(path) {
             Ok(file) => Arc::new(file),
@@ -76,7 +76,7 @@ impl LogFile {
         };
         let metadata = file.metadata()?;
         let bytes = if is_compressed {
-            // How long it is unpacked, by its last bytes; modulo 4 GiB, of which no file of a log has so many.
+            // The gzip trailer has the uncompressed length modulo 4 GiB, which no log file reaches.
             let mut trailer = [0; 4];
             let len = match metadata.len().checked_sub(4).map(|it| file.read_exact_at(&mut trailer, it)) {
                 Some(Ok(())) => u64::from(u32::from_le_bytes(trailer)),
@@ -95,7 +95,7 @@ impl LogFile {
         }))
     }
 
-    /// How long it is by now, unpacked.
+    /// Returns the current uncompressed length.
     pub(super) fn len(&self) -> io::Result<u64> {
         match &self.bytes {
             Bytes::Plain(file) => Ok(file.metadata()?.len()),
@@ -103,8 +103,8 @@ impl LogFile {
         }
     }
 
-    /// Reads from `offset`, as much as there is room for; less at the end of the file only. Backwards in a compressed
-    /// file is slow: it is unpacked again.
+    /// Fills `buf` from `offset`; a short read means the end of the file. Seeking backwards in a compressed file
+    /// restarts decompression.
     pub(super) fn read_at(&mut self, offset: u64, buf: &mut [u8]) -> io::Result<usize> {
         let Self { bytes, is_damaged, .. } = self;
         match bytes {
@@ -119,7 +119,7 @@ impl LogFile {
                 });
                 let read = decoder.skip_to(offset).and_then(|()| fill(buf, |_, rest| decoder.read(rest)));
                 read.or_else(|err| match err.kind() {
-                    // It was torn, or somebody else's: what has been unpacked is all there is.
+                    // The file is truncated or not Docker's; treat this as its end.
                     io::ErrorKind::InvalidInput | io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof => {
                         *is_damaged = true;
                         Ok(0)
@@ -130,7 +130,7 @@ impl LogFile {
         }
     }
 
-    /// The time of its first entry, by which the files of one log are told apart; 0 as long as it has none.
+    /// Returns the time of the first entry, which identifies the file within its log, or 0 if there is none.
     pub(super) fn born_ns(&mut self) -> io::Result<u64> {
         if let Beginning::Unwritten = self.beginning {
             self.beginning = self.read_beginning()?;
@@ -162,8 +162,8 @@ impl LogFile {
         Ok(Beginning::Unreadable)
     }
 
-    /// Whether it was emptied, or written anew, since it was read up to `offset`: programs that rotate by copying
-    /// do so, and an engine that cannot rename it.
+    /// Returns whether the file was truncated or rewritten since it was read up to `offset`. Copy-and-truncate rotation
+    /// does that, as does Docker when it cannot rename the file.
     pub(super) fn is_rewritten(&mut self, offset: u64) -> io::Result<bool> {
         if self.len()? < offset {
             self.beginning = Beginning::Unwritten;
@@ -201,7 +201,7 @@ impl Read for FromStart {
     }
 }
 
-/// Reads until `buf` is full or nothing comes; `read` is told how much there is already.
+/// Reads until `buf` is full or the input ends. `read` receives the number of bytes read so far.
 fn fill(buf: &mut [u8], mut read: impl FnMut(u64, &mut [u8]) -> io::Result<usize>) -> io::Result<usize> {
     let mut n = 0;
     while n < buf.len() {

@@ -1,4 +1,4 @@
-//! One container's files, from the oldest to the current one, through rotations.
+//! One container's log files, oldest first, tracked across rotations.
 
 use super::file::LogFile;
 use super::{Error, at};
@@ -8,52 +8,52 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-/// How often the files are opened anew because they were rotated meanwhile. That takes microseconds, a rotation happens
-/// every some megabytes.
+/// Attempts to open the files without an intervening rotation. Opening takes microseconds, and rotations are megabytes
+/// apart.
 const TRIES: usize = 16;
 
-/// A place in the files. Each file has a number, by which it is known as long as it is open here.
+/// A position in the files. A file keeps its number for as long as it is open.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Place {
     pub(super) file: u64,
     pub(super) offset: u64,
 }
 
-/// The files, open. What is rotated out while they are stays here.
+/// The open files. They stay readable after being rotated out.
 #[derive(Debug)]
 pub(super) struct Files {
     current: PathBuf,
     list: VecDeque<LogFile>,
-    /// The number of the first in the list.
+    /// The number of the first file in `list`.
     first: u64,
-    /// What those right before it are known by: they are closed, but a cursor may be in one.
+    /// The identities of closed files just before `first`, which a cursor may still refer to.
     closed: VecDeque<(u64, u64)>,
 }
 
 impl Files {
-    /// Opens what there is: nothing, if the container has not logged or is gone.
+    /// Opens the existing files. There are none if the container has not logged or was removed.
     pub(super) fn open(current: &Path) -> Result<Self, Error> {
         let list = scan(current)?;
         Ok(Self { current: current.to_owned(), list, first: 0, closed: VecDeque::new() })
     }
 
-    /// The number of the oldest.
+    /// Returns the number of the oldest file.
     pub(super) fn first(&self) -> u64 {
         self.first
     }
 
-    /// The number behind the newest.
+    /// Returns the number after the newest file.
     pub(super) fn end(&self) -> u64 {
         self.first + self.list.len() as u64
     }
 
-    /// Does something with the file of this number, which is there; errors say which log it was.
+    /// Calls `f` with the file of this number, and adds the log's path to errors.
     pub(super) fn with<T>(&mut self, number: u64, f: impl FnOnce(&mut LogFile) -> io::Result<T>) -> Result<T, Error> {
         let file = number.checked_sub(self.first).and_then(|it| self.list.get_mut(it as usize));
         file.ok_or_else(|| io::ErrorKind::NotFound.into()).and_then(f).map_err(at(&self.current))
     }
 
-    /// Closes files before `open`, and forgets those before `known`.
+    /// Closes the files before `open`, and drops the identities of those before `known`.
     pub(super) fn forget_before(&mut self, open: u64, known: u64) -> Result<(), Error> {
         while self.first < open.min(self.end()) {
             let identity = self.identity(self.first)?;
@@ -65,7 +65,7 @@ impl Files {
         Ok(())
     }
 
-    /// When the file began, and its inode.
+    /// Returns the time of a file's first entry, and its inode.
     pub(super) fn identity(&mut self, number: u64) -> Result<(u64, u64), Error> {
         let closed = (self.first - number.min(self.first)) as usize;
         match self.closed.len().checked_sub(closed).and_then(|it| self.closed.get(it)) {
@@ -74,7 +74,7 @@ impl Files {
         }
     }
 
-    /// Opens what has come with rotations.
+    /// Opens files created by rotations since the last call.
     pub(super) fn refresh(&mut self) -> Result<(), Error> {
         let Some(newest) = self.list.back_mut() else {
             self.list = scan(&self.current)?;
@@ -83,7 +83,7 @@ impl Files {
         match fs::metadata(&self.current) {
             Ok(metadata) if metadata.ino() != newest.inode => {}
             Ok(_) => return Ok(()),
-            // It is being rotated at this moment, or was removed.
+            // A rotation is in progress, or the log was removed.
             Err(err) if err.kind() == io::ErrorKind::NotFound => return Ok(()),
             Err(err) => return Err(at(&self.current)(err)),
         }
@@ -99,7 +99,7 @@ impl Files {
         Ok(())
     }
 
-    /// How many bytes there are from `place` on.
+    /// Returns the number of bytes from `place` to the end.
     pub(super) fn bytes_after(&mut self, place: Place) -> Result<u64, Error> {
         let mut sum = 0;
         for number in place.file..self.end() {
@@ -108,7 +108,7 @@ impl Files {
         Ok(sum.saturating_sub(place.offset))
     }
 
-    /// The file that began at that time; of several, and where none is known to, that inode.
+    /// Finds the file whose first entry has this time. The inode decides if there are several or the time is unknown.
     pub(super) fn find(&mut self, born_ns: u64, inode: u64) -> Result<Option<u64>, Error> {
         let mut found = None;
         for number in self.first..self.end() {
@@ -125,7 +125,7 @@ impl Files {
     }
 }
 
-/// Where that file is among these: the same one, or what the engine has made of it by compressing it.
+/// Returns the index of `file`, or of its compressed copy, in `found`.
 fn at_number(found: &mut VecDeque<LogFile>, file: &mut LogFile) -> io::Result<Option<usize>> {
     if let Some(n) = found.iter().position(|it| it.inode == file.inode) {
         return Ok(Some(n));
@@ -141,10 +141,10 @@ fn at_number(found: &mut VecDeque<LogFile>, file: &mut LogFile) -> io::Result<Op
     Ok(None)
 }
 
-/// Opens all files of a log, and sorts them from the oldest to the newest.
+/// Opens all files of a log and returns them oldest first.
 ///
-/// They are opened from the newest to the oldest: a rotation in the meantime makes a file come twice that way, the other
-/// way it would let one slip through. If the current one is still the same afterwards, there was none.
+/// They are opened newest first, so a concurrent rotation can duplicate a file but not skip one. If the current file is
+/// unchanged afterwards, there was no rotation.
 fn scan(current: &Path) -> Result<VecDeque<LogFile>, Error> {
     let mut list = VecDeque::new();
     for _ in 0..TRIES {
@@ -152,7 +152,7 @@ fn scan(current: &Path) -> Result<VecDeque<LogFile>, Error> {
         let mut inodes = HashSet::new();
         let newest = LogFile::open(current, false).map_err(at(current))?;
         let inode = newest.as_ref().map(|it| it.inode);
-        // One more than are seen: they may move while they are opened.
+        // Try one extra, in case a rotation shifts the numbers.
         let rotated = (1..=highest(current)? + 1).map(|n| open_rotated(current, n));
         for file in std::iter::once(Ok(newest)).chain(rotated) {
             list.extend(file?.filter(|it| inodes.insert(it.inode)));
@@ -170,7 +170,7 @@ fn scan(current: &Path) -> Result<VecDeque<LogFile>, Error> {
     Ok(list)
 }
 
-/// The plain one, if it is there: beside it, a compressed one is not complete yet.
+/// Prefers the plain file: while it exists, the compressed one is incomplete.
 fn open_rotated(current: &Path, n: u32) -> Result<Option<LogFile>, Error> {
     let plain = with_suffix(current, &format!(".{n}"));
     if let Some(file) = LogFile::open(&plain, false).map_err(at(&plain))? {
@@ -180,7 +180,7 @@ fn open_rotated(current: &Path, n: u32) -> Result<Option<LogFile>, Error> {
     LogFile::open(&compressed, true).map_err(at(&compressed))
 }
 
-/// The highest number of a rotated file.
+/// Returns the highest rotation number.
 fn highest(current: &Path) -> Result<u32, Error> {
     let (Some(dir), Some(name)) = (current.parent(), current.file_name()) else { return Ok(0) };
     let prefix = with_suffix(Path::new(name), ".");
@@ -196,7 +196,7 @@ fn highest(current: &Path) -> Result<u32, Error> {
             let number = name.strip_prefix(prefix)?;
             number.strip_suffix(".gz").unwrap_or(number).parse().ok()
         });
-        // The engine counts up to its option `max-file`; a file with a larger number is none of its.
+        // Docker counts only up to `max-file`, so very large numbers are unrelated files.
         highest = highest.max(number.filter(|it| *it < 1000).unwrap_or(0));
     }
     Ok(highest)

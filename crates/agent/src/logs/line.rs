@@ -1,56 +1,53 @@
-//! What a reader hands out.
+//! The items that a log reader returns.
 
 use model::Stream;
 
-/// One line that a container wrote, whole but for what is said at its end.
+/// One line of output. A truncated line ends with a marker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Line {
-    /// When it began, by the engine's clock: nanoseconds since the Unix epoch.
+    /// Its start time by Docker's clock, in Unix nanoseconds.
     pub(crate) time_ns: u64,
-    /// Where to.
     pub(crate) stream: Stream,
-    /// Without the line feed at its end; what was no UTF-8 the engine has replaced.
+    /// The text without its line feed. Docker has replaced invalid UTF-8.
     pub(crate) text: String,
-    /// Where reading goes on after it.
+    /// The position after this line.
     pub(crate) next: Cursor,
 }
 
-/// Lines that were there, or may have been, and are not handed out.
+/// Lines that were, or may have been, skipped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Gap {
-    /// How many entries of the log; `None` where nobody knows, which can be none at all.
+    /// The number of entries, or `None` if unknown (possibly zero).
     pub(crate) lines: Option<u64>,
-    /// How many bytes of the log; `None` where nobody knows.
+    /// The number of bytes, or `None` if unknown.
     pub(crate) bytes: Option<u64>,
 }
 
 impl Gap {
-    /// Files that were gone before they were read.
+    /// A gap for files that were deleted before they were read.
     pub(super) const UNKNOWN: Self = Self { lines: None, bytes: None };
 }
 
-/// What a reader hands out, in the log's order.
+/// An item from a reader, in log order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Item {
-    /// A line.
     Line(Line),
-    /// Here something is missing.
     Gap(Gap),
 }
 
-/// A place between two lines of one container's log, good for as long as its file is there: beyond rotations, and beyond
-/// the reader.
+/// A position between two lines of a container's log. It stays valid across rotations and readers while its file
+/// exists.
 ///
-/// Inodes are given anew as soon as a file is removed, and compression changes them. What tells the files of one log
-/// apart is the time of their first entry; the inode decides where that is not known.
+/// Inodes are reused and change on compression, so a file is identified by the time of its first entry. The inode is
+/// the fallback.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Cursor {
-    /// The time of the file's first entry; 0 if it has none that can be read.
+    /// The time of the file's first entry, or 0 if none is readable.
     pub(super) born_ns: u64,
     pub(super) inode: u64,
-    /// Where reading begins: before the earliest line that is only there in part so far, or else behind the last line.
+    /// Where to resume: before the earliest incomplete line, or else after the last line.
     pub(super) offset: u64,
-    /// How many lines that end behind `offset` have been handed out: those of the other stream, written meanwhile. If
-    /// the file is gone, they come once more behind the gap.
+    /// How many lines that end after `offset` were already returned, from the other stream. If the file is gone, they
+    /// repeat after the gap.
     pub(super) delivered: u64,
 }

@@ -1,13 +1,12 @@
-//! Several containers' logs as one, in the order of time.
+//! Merges several containers' logs by time.
 
 use super::reader::{Found, Limits};
 use super::{Cursor, Error, Item, Reader};
 
-/// Readers by key, merged: by the time of their lines, then in the order in which they were added. Each one's own order
-/// stays as it is.
+/// Merges keyed readers by line time, breaking ties by insertion order. Each reader's own order is preserved.
 ///
-/// What comes is merged as far as it is there: a line that a container's file gets later than others' of the same moment
-/// comes behind them.
+/// Only available lines are merged, so a line that reaches its file late appears after newer ones from other
+/// containers.
 #[derive(Debug)]
 pub(crate) struct Merge<K> {
     sources: Vec<Source<K>>,
@@ -17,20 +16,20 @@ pub(crate) struct Merge<K> {
 struct Source<K> {
     key: K,
     reader: Reader,
-    /// What it has given, and is not handed out yet.
+    /// The next item, read but not yet returned.
     head: Option<Item>,
-    /// It had nothing more in this round.
+    /// The reader reached its end in this poll.
     is_drained: bool,
 }
 
-/// What one call gives.
+/// The result of one poll.
 #[derive(Debug)]
 pub(crate) struct Merged<K> {
-    /// With whose they are.
+    /// The items, each with its key.
     pub(crate) items: Vec<(K, Item)>,
-    /// Whose logs could not be read; they are not read any more.
+    /// The logs that failed and were removed.
     pub(crate) failed: Vec<(K, Error)>,
-    /// Whether there is more already.
+    /// Whether more items are available now.
     pub(crate) is_more: bool,
 }
 
@@ -41,36 +40,36 @@ impl<K> Default for Merge<K> {
 }
 
 impl<K: Clone + PartialEq> Merge<K> {
-    /// Adds a log, or replaces the one of this key.
+    /// Adds a log, replacing any with the same key.
     pub(crate) fn add(&mut self, key: K, reader: Reader) {
         self.remove(&key);
         self.sources.push(Source { key, reader, head: None, is_drained: false });
     }
 
-    /// Takes a log out at once, with what is left of it unread.
+    /// Removes a log immediately, discarding unread lines.
     pub(crate) fn remove(&mut self, key: &K) {
         self.sources.retain(|it| it.key != *key);
     }
 
-    /// Says that nobody writes to this log any more: it is read to its end, then taken out.
+    /// Marks a log as complete. It is removed once it has been read to its end.
     pub(crate) fn finish(&mut self, key: &K) {
         for source in self.sources.iter_mut().filter(|it| it.key == *key) {
             source.reader.finish();
         }
     }
 
-    /// Whose logs are read, in their order.
+    /// Returns the keys in insertion order.
     #[cfg(test)]
     pub(crate) fn keys(&self) -> impl Iterator<Item = &K> {
         self.sources.iter().map(|it| &it.key)
     }
 
-    /// Where each log would be read on from, but for those that cannot be read.
+    /// Returns the resume position of each readable log.
     pub(crate) fn cursors(&mut self) -> Vec<(K, Cursor)> {
         self.sources.iter_mut().filter_map(|it| Some((it.key.clone(), it.reader.cursor().ok()?))).collect()
     }
 
-    /// What has come since, of all together at most so much.
+    /// Returns new items from all logs, up to `limits` in total.
     pub(crate) fn poll(&mut self, limits: Limits) -> Merged<K> {
         let mut merged = Merged { items: Vec::new(), failed: Vec::new(), is_more: true };
         let mut n_bytes_left = limits.n_bytes;
@@ -81,7 +80,7 @@ impl<K: Clone + PartialEq> Merge<K> {
         while merged.items.len() < limits.n_lines {
             self.each(&mut merged.failed, |source| source.fill(&mut n_bytes_left));
             if self.sources.iter().any(Source::is_open) {
-                // Nobody knows yet whose turn it is.
+                // The byte budget ran out before every reader had a next item.
                 return merged;
             }
             let heads = self.sources.iter_mut().filter(|it| it.head.is_some());
@@ -95,7 +94,7 @@ impl<K: Clone + PartialEq> Merge<K> {
         merged
     }
 
-    /// Does something with each, and takes out those with which it fails.
+    /// Calls `f` on each source and removes those that fail.
     fn each(&mut self, failed: &mut Vec<(K, Error)>, mut f: impl FnMut(&mut Source<K>) -> Result<(), Error>) {
         self.sources.retain_mut(|it| match f(it) {
             Ok(()) => true,
@@ -108,12 +107,12 @@ impl<K: Clone + PartialEq> Merge<K> {
 }
 
 impl<K> Source<K> {
-    /// Whether it may have something for this round.
+    /// Returns whether the source must be read before the next item can be chosen.
     fn is_open(&self) -> bool {
         self.head.is_none() && !self.is_drained
     }
 
-    /// A gap has no time: it comes at once, which is right behind the line before it.
+    /// A gap has no time, so it sorts first and directly follows the previous line.
     fn time_ns(&self) -> u64 {
         match &self.head {
             Some(Item::Line(line)) => line.time_ns,
@@ -122,7 +121,7 @@ impl<K> Source<K> {
         }
     }
 
-    /// Reads up to what it has to hand out next, or for as long as it may.
+    /// Reads until there is a next item or the byte budget runs out.
     fn fill(&mut self, n_bytes_left: &mut u64) -> Result<(), Error> {
         while self.is_open() && *n_bytes_left > 0 {
             let n_walked = self.reader.n_walked();

@@ -1,24 +1,23 @@
-//! Long lines, put together again.
+//! Reassembles long lines.
 //!
-//! The engine reads a container's output into 16 KiB. Where they are full without a line feed it writes them as an
-//! entry that does not end with one; the rest of the line follows in further entries of that stream, between which the
-//! other stream's may stand, or the end of the file. A shorter entry without a line feed is the last that a container
-//! wrote before it closed the stream, and is whole (moby, `daemon/logger/copier.go`).
+//! Docker reads output into a 16 KiB buffer. If that fills without a line feed, Docker writes it as an entry without
+//! one. The rest follows in later entries of the same stream, possibly after entries of the other stream or in the next
+//! file. A shorter entry without a line feed is the complete last line of a closed stream (moby,
+//! `daemon/logger/copier.go`).
 //!
-//! A character that lies across the cut the engine has replaced, in both pieces: that cannot be mended here.
+//! Docker replaces a character that spans a split, and it cannot be recovered.
 
 use super::entry::Entry;
 use super::files::Place;
 use model::Stream;
 
-/// How long a piece is that is not the last. It can be longer in the file: what is no UTF-8 becomes three bytes.
+/// The length of a non-final piece. It can be longer in the file, where invalid UTF-8 becomes three bytes.
 pub(super) const PIECE_LEN: usize = 16 * 1024;
 
-/// How much of a line is handed out: four pieces. Longer ones are data rather than text, and would fill a client's
-/// memory by thousands.
+/// Lines are truncated to four pieces. Thousands of longer ones would fill a client's memory.
 pub(super) const TEXT_LEN_MAX: usize = 64 * 1024;
 
-/// A line, as it was written.
+/// A reassembled line.
 #[derive(Debug)]
 pub(super) struct Whole {
     pub(super) time_ns: u64,
@@ -26,7 +25,7 @@ pub(super) struct Whole {
     pub(super) text: String,
 }
 
-/// The lines that are not complete yet: one per stream at most.
+/// The incomplete lines, at most one per stream.
 #[derive(Debug, Default)]
 pub(super) struct Pieces {
     open: [Option<Open>; 2],
@@ -35,15 +34,15 @@ pub(super) struct Pieces {
 #[derive(Debug)]
 struct Open {
     whole: Whole,
-    /// How many bytes were left out.
+    /// The number of truncated bytes.
     n_cut: u64,
     from: Place,
-    /// How many lines of the other stream were complete since it began.
+    /// Lines of the other stream completed since this one began.
     n_overtaken: u64,
 }
 
 impl Pieces {
-    /// Takes an entry that begins at `from`; gives the line that it completes.
+    /// Adds the entry at `from`, and returns the line that it completes, if any.
     pub(super) fn push(&mut self, entry: Entry<'_>, from: Place) -> Option<Whole> {
         let Entry { log, stream, time_ns } = entry;
         let (text, is_last) = match log.strip_suffix('\n') {
@@ -68,17 +67,17 @@ impl Pieces {
         Some(open.close())
     }
 
-    /// Where the earliest open line begins, and how many lines have been completed since.
+    /// Returns the start of the earliest incomplete line and the number of lines completed since.
     pub(super) fn earliest(&self) -> Option<(Place, u64)> {
         self.open.iter().flatten().map(|it| (it.from, it.n_overtaken)).min()
     }
 
-    /// How many lines are open.
+    /// Returns the number of incomplete lines.
     pub(super) fn len(&self) -> u64 {
         self.open.iter().flatten().count() as u64
     }
 
-    /// Gives up waiting for the rest of the earliest open line.
+    /// Returns the earliest incomplete line without waiting for its rest.
     pub(super) fn give_up(&mut self) -> Option<Whole> {
         let [stdout, stderr] = &self.open;
         let is_first = |one: &Option<Open>, other: &Option<Open>| {
@@ -94,7 +93,7 @@ impl Pieces {
 }
 
 impl Open {
-    /// Keeps no more than is handed out; where something was left out already, nothing.
+    /// Appends text up to the length limit.
     fn add(&mut self, text: &str) {
         let room = if self.n_cut > 0 { 0 } else { TEXT_LEN_MAX - self.whole.text.len() };
         let (kept, cut) = text.split_at(text.floor_char_boundary(room));
@@ -110,7 +109,7 @@ impl Open {
     }
 }
 
-/// What stands at the end of a line of which so many bytes were left out.
+/// Returns the marker for the end of a truncated line.
 pub(super) fn cut_mark(n_bytes: u64) -> String {
-    format!("… [{n_bytes} bytes more]")
+    format!("… [{n_bytes} more bytes]")
 }
