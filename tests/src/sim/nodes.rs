@@ -1,4 +1,4 @@
-//! Nodes: the real agent core on a simulated engine, and its connection to the control plane.
+//! Simulated nodes: the real agent state machine on a simulated Docker daemon, and its connection to the servers.
 
 use super::EPOCH;
 use super::docker::{Container, Daemon, Engine, Sickness};
@@ -12,61 +12,59 @@ use model::catalog::Wish;
 use model::protocol::{Assignment, FromAgent, PROTOCOL, Pace, Seen, ToAgent};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A machine that runs instances.
+/// A simulated host.
 pub(super) struct NodeSeat {
     pub(super) description: NodeDescription,
-    /// How many names it has had besides its first.
+    /// The number of times it was renamed.
     pub(super) n_names: u32,
-    /// Its Docker engine.
     pub(super) engine: Engine,
-    /// What the agent keeps on disk.
+    /// The agent's on-disk state.
     pub(super) saved: Saved,
-    /// That is out of date.
+    /// Whether `saved` is out of date.
     save_due: bool,
     pub(super) agent: Option<Agent>,
     pub(super) incarnation: u64,
-    /// What its agent's process has drawn, and whether a leader has taken it in.
+    /// The agent process's random id, and whether a leader has accepted it.
     life: (u64, bool),
-    /// A copy of its agent's directory is there, or may be taken for being there, until then.
+    /// Until this time, a copy of its data directory is running or may still be considered alive.
     pub(super) copied_until: u64,
-    /// Its agent has no certificate that is good until then.
+    /// The agent's certificate is expired until this time.
     pub(super) expired_until: u64,
     pub(super) link: Option<u64>,
-    /// The line before, over which it goes on giving signs of life until another one stands; and since when.
+    /// The previous connection and when it was replaced. It carries heartbeats until the new one is up.
     old_link: Option<(u64, u64)>,
     pub(super) welcome: bool,
-    /// When it looked last whether it can reach the leader itself.
+    /// When the agent last checked whether it can reach the leader directly.
     looked_at: u64,
-    /// What its agent wants of Consul, and which of its wishes that is.
+    /// The desired Consul registrations and their revision.
     wish: Option<(u64, Wish)>,
-    /// What it wanted before; only planted faults read it.
+    /// The previous desired registrations. Only injected bugs read this.
     earlier_wish: Option<Wish>,
-    /// Containers that somebody removed and that the engine lists still; there are none but by a planted fault.
+    /// Removed containers that Docker still lists. Empty unless a bug is injected.
     pub(super) gone: Vec<Container>,
-    /// What has come of the connection's first assignments.
+    /// The parts of the connection's initial assignments received so far.
     parts: Parts,
     heard_at: u64,
     said_at: u64,
     dialer: Dialer,
     call: Option<Call>,
-    /// When the call began, or when the next one is due.
+    /// When the current connection attempt started, or when the next is due.
     dial_at: u64,
-    /// The ways from its agent to the leader, each by term and by the member that is dialled, and since when it could
-    /// have taken them.
+    /// The agent's routes to the leader, keyed by term and first-hop server, with the time that each became usable.
     pub(super) ways: BTreeMap<(u64, u64), u64>,
-    /// Since when nothing is wrong that its agent could feel, but for one member that is not there.
+    /// Since when the agent has been unaffected by faults, apart from at most one unavailable server.
     pub(super) well_since: u64,
-    /// Starts that were called off.
+    /// Cancelled starts.
     pub(super) abandoned: BTreeSet<InstanceId>,
-    /// Instances whose last words could not be read once.
+    /// Instances whose logs have already failed to be read once.
     pub(super) unread: BTreeSet<InstanceId>,
-    /// Instances that some message told to end; only planted faults read it.
+    /// Instances with a stop command. Only injected bugs read this.
     stopping: BTreeSet<InstanceId>,
-    /// It is off.
+    /// Whether the host is powered off.
     pub(super) off: bool,
 }
 
-/// Where agents reach a member.
+/// Returns a server's RPC address.
 pub(super) fn address_of(member: u64) -> String {
     format!("m{member}:4800")
 }
@@ -76,7 +74,7 @@ fn member_at(address: &str) -> u64 {
 }
 
 impl NodeSeat {
-    /// A machine on which nothing runs yet, not even an agent.
+    /// Creates a host with no agent or containers.
     pub(super) fn new(description: NodeDescription, engine: Engine) -> Self {
         Self {
             description,
@@ -99,7 +97,7 @@ impl NodeSeat {
             parts: Parts::default(),
             heard_at: 0,
             said_at: 0,
-            // Its members are told when the agent starts.
+            // `start_agent` sets the real server list.
             dialer: Dialer::new(vec![address_of(1)], 0),
             call: None,
             dial_at: 0,
@@ -112,13 +110,12 @@ impl NodeSeat {
         }
     }
 
-    /// What the labels of a container that it makes say.
+    /// Returns the labels of a container that this node creates.
     pub(super) fn maker(&self, order: &Assignment) -> Maker {
         let (app, node) = (order.app.to_string(), self.id().to_string());
         Maker { app, node, agent: Some(self.description.agent), footprint: order.footprint() }
     }
 
-    /// Its name.
     pub(super) fn id(&self) -> NodeId {
         self.description.id.clone()
     }
@@ -170,14 +167,14 @@ impl World {
     pub(super) fn start_agent(&mut self, n: usize) {
         let consul = self.options.consul;
         let life = self.rng.any();
-        // A copy dials in another order than what it was copied from.
+        // A copy dials the servers in a different order than its original.
         let dialer = self.dialer(n, self.nodes[n].description.agent);
         let node = &mut self.nodes[n];
         if node.agent.is_some() || node.off {
             return;
         }
         node.incarnation += 1;
-        // 0 is said by those that do not say.
+        // 0 is reserved for agents that send no process id.
         node.life = (life.max(1), false);
         node.agent = Some(Agent::new(node.settings(consul), node.saved.clone()));
         (node.save_due, node.wish) = (false, None);
@@ -195,10 +192,10 @@ impl World {
         for link in node.link.take().into_iter().chain(node.old_link.take().map(|it| it.0)) {
             self.let_go(link);
         }
-        self.say(format_args!("the agent of n{n} ends"));
+        self.say(format_args!("the agent of n{n} stops"));
     }
 
-    /// The agent's own time.
+    /// Runs the agent's periodic work.
     pub(super) fn agent_wakes(&mut self, n: usize, incarnation: u64) {
         let node = &mut self.nodes[n];
         if node.incarnation != incarnation || node.agent.is_none() {
@@ -256,7 +253,7 @@ impl World {
         if mutants::planted(Mutant::WaitsAsLongAsEver) { Pace { patience_ms: 5_000, ..pace } } else { pace }
     }
 
-    /// A connection ends, as its agent sees it.
+    /// Closes a connection from the agent's side.
     fn let_go(&mut self, link: u64) {
         let Some(it) = self.links.remove(&link) else { return };
         let (node, member) = (Place::Node(it.node), Place::Member(it.member));
@@ -264,13 +261,13 @@ impl World {
             return;
         }
         self.after(5, Event::AgentGone { member: it.member, link });
-        // Whoever passes an agent on hangs up on the leader as the agent does.
+        // A relaying server closes its connection to the leader too.
         if let Some(leader) = it.to.filter(|it| !self.network.is_cut(member, Place::Member(*it))) {
             self.after(5, Event::AgentGone { member: leader, link });
         }
     }
 
-    /// The agent has no connection any more, and knows.
+    /// Tells the agent that its connection has closed.
     fn line_ended(&mut self, n: usize, ended: Ended) {
         let node = &mut self.nodes[n];
         node.link = None;
@@ -295,14 +292,15 @@ impl World {
 
     fn hang_up(&mut self, n: usize, ended: Ended) {
         if let Some(link) = self.nodes[n].link {
-            // What says nothing any more may still hear, and so does a detour, or a leader that takes no report.
+            // Keep the old connection for heartbeats: a silent peer, a relay or a leader that accepts no reports may
+            // still receive them.
             let is_kept = self.nodes[n].welcome && !matches!(ended, Ended::Unreachable | Ended::Refused);
             let gone =
                 if is_kept { self.nodes[n].old_link.replace((link, self.now)).map(|it| it.0) } else { Some(link) };
             if let Some(gone) = gone {
                 self.let_go(gone);
             }
-            self.say(format_args!("n{n} hangs up on {link}"));
+            self.say(format_args!("n{n} closes connection {link}"));
             self.line_ended(n, ended);
         }
         if mutants::planted(Mutant::StopsWhenCutOff) {
@@ -324,7 +322,7 @@ impl World {
         let connect_ms = node.dialer.pace().connect_ms;
         let cluster = node.agent.as_ref().and_then(Agent::cluster);
         let description = node.description.clone();
-        // As if no process told itself from another one.
+        // The bug hides the process id.
         let life = if mutants::planted(Mutant::WelcomesCopies) { 0 } else { node.life.0 };
         let taken_in = node.life.1;
         self.links.insert(link, Link { node: n, member, to: None, stuck: [false; 2], last: [0; 2] });
@@ -347,7 +345,7 @@ impl World {
         self.is_linked(n, member) && self.is_alive(member) && self.nodes[n].expired_until <= self.now
     }
 
-    /// A member did not take a connection.
+    /// Handles a failed connection attempt.
     pub(super) fn no_answer(&mut self, link: u64) {
         let Some(it) = self.links.remove(&link) else { return };
         if self.nodes[it.node].link == Some(link) {
@@ -368,7 +366,7 @@ impl World {
         }
     }
 
-    /// A connection ended, and its agent knows.
+    /// Handles a connection that the other side closed.
     pub(super) fn link_lost(&mut self, link: u64) {
         let Some(it) = self.links.get(&link).copied() else { return };
         let (from, to) = (Place::Member(it.member), Place::Node(it.node));
@@ -425,7 +423,7 @@ impl World {
                 if mutants::planted(Mutant::ObeysOldGenerations) {
                     let consul = self.options.consul;
                     let agent = node.agent.as_ref().map(Agent::saved).unwrap_or_default();
-                    // As if it had never seen anything newer.
+                    // Make the agent forget the newer generation.
                     if generation < agent.generation {
                         node.agent = Some(Agent::new(node.settings(consul), Saved { generation: 0, ..agent }));
                         if let Some(cluster) = node.saved.cluster {
@@ -438,7 +436,7 @@ impl World {
                     self.stop_all(n, |it| assignments.iter().all(|listed| listed.instance != it));
                 }
                 self.say(format_args!(
-                    "n{n} hears generation {generation} over {link}: {} assignments, complete: {complete}",
+                    "n{n} receives generation {generation} over {link}: {} assignments, complete: {complete}",
                     assignments.len()
                 ));
                 self.agent_takes(n, Input::Assigned { generation, assignments, forget, destroy, complete });
@@ -451,7 +449,7 @@ impl World {
         }
     }
 
-    /// Gives the agent something to think about, and does what it wants.
+    /// Passes an input to the agent and executes its outputs.
     pub(super) fn agent_takes(&mut self, n: usize, input: Input) {
         let now = Timestamp(EPOCH + self.now);
         let Some(agent) = self.nodes[n].agent.as_mut() else { return };
@@ -471,11 +469,11 @@ impl World {
             Output::Strangers { .. } if mutants::planted(Mutant::HidesOrphans) => {}
             Output::Strangers { strangers } => self.agent_sends(n, FromAgent::Strangers { strangers }),
             Output::Reconnect { reason } => {
-                self.say(format_args!("n{n} wants another connection: {reason}"));
+                self.say(format_args!("n{n} reconnects: {reason}"));
                 self.hang_up(n, Ended::GivenUp);
             }
             Output::Save => self.nodes[n].save_due = true,
-            Output::Note(note) => self.say(format_args!("n{n} notes {note:?}")),
+            Output::Note(note) => self.say(format_args!("n{n} logs {note:?}")),
             Output::Publish { revision, wish, .. } => {
                 let incarnation = self.nodes[n].incarnation;
                 let earlier = self.nodes[n].wish.replace((revision, wish));
@@ -487,7 +485,7 @@ impl World {
         }
     }
 
-    /// A wish reaches Consul, or does not; then it is tried again, as long as there is no newer one.
+    /// Writes the desired registrations to Consul. A failed write is retried until a newer revision replaces it.
     pub(super) fn publishes(&mut self, n: usize, incarnation: u64, revision: u64) {
         if self.nodes[n].incarnation != incarnation {
             return;
@@ -506,7 +504,6 @@ impl World {
         self.agent_takes(n, Input::Published { revision });
     }
 
-    /// Whether the daemon of a node answers.
     pub(super) fn daemon(&self, n: usize) -> Daemon {
         self.nodes[n].engine.daemon
     }

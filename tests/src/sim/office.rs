@@ -1,4 +1,4 @@
-//! What a member does for others: the real leader's work, agents' sessions, users' questions.
+//! Drives a server's leader loop and handles the requests of users and agent sessions.
 
 use super::machine::for_any_term;
 use super::network::Place;
@@ -13,33 +13,33 @@ use scheduler::leader::{Ask, Beginning, Leader};
 use scheduler::member::{Answer, Input, Refused, Status, Ticket};
 use scheduler::state_machine::payload;
 
-/// A leader that has lost its quorum steps down after at most so long: twice an election, of some 15 ticks.
+/// A leader without a quorum steps down within this time: two election timeouts of about 15 ticks.
 const STEP_DOWN_MS: u64 = 3_000;
 
-/// Who waits for an answer.
+/// The originator of a pending command.
 pub(super) enum Asked {
     Client {
         client: usize,
         name: String,
     },
     Leader(Ask),
-    /// The agents' sessions.
+    /// An agent session.
     Session(u64),
     Nobody,
 }
 
-/// What a user wants to read.
+/// A user's read request.
 #[derive(Clone, Debug)]
 pub(super) struct Reading {
-    /// The name of the question.
+    /// The request's name.
     pub(super) name: String,
     pub(super) app: AppId,
-    /// The newest entry that somebody had heard was done when it was asked.
+    /// The highest index acknowledged to any client when the read started.
     pub(super) known: u64,
 }
 
 impl World {
-    /// Takes or leaves office.
+    /// Starts or stops the leader loop after a Raft status change.
     pub(super) fn office(&mut self, id: u64, status: Status) {
         let (member, founders) = (super::group::member(id), self.founders());
         let Some(seat) = self.seats.get_mut(&id) else { return };
@@ -57,7 +57,7 @@ impl World {
                 volume_retention_ms: 20_000,
                 ..Settings::default()
             };
-            // As if it were no business of the leader's how fast agents are.
+            // The bug ignores how long agents need to find a new leader.
             let step_down_ms = if mutants::planted(Mutant::WaitsAsLongAsEver) { 0 } else { STEP_DOWN_MS };
             let now = (Timestamp(self.now), moment);
             life.leader = Some(Leader::new(&life.state, beginning, settings, step_down_ms, now));
@@ -78,14 +78,14 @@ impl World {
         self.pump(id);
     }
 
-    /// Lets the leader act; whether it did.
+    /// Runs one round of the leader loop. Returns whether it did anything.
     pub(super) fn lead(&mut self, id: u64) -> bool {
         let Some(seat) = self.seats.get_mut(&id) else { return false };
         let clocks = seat.clocks(self.now);
         let Some(life) = &mut seat.life else { return false };
         let Some(leader) = &mut life.leader else { return false };
         let now = if mutants::planted(Mutant::ForgetsDelays) {
-            // Time that stands still ends no delay.
+            // With a frozen clock, no delay expires.
             Moment(0)
         } else if mutants::planted(Mutant::CountsByWallClocks) {
             mutants::by_wall_clock(Timestamp(clocks.wall_ms))
@@ -106,7 +106,7 @@ impl World {
         leader.note_own_lapses(life.member.n_lapses());
         let mut asks = Vec::new();
         if mutants::planted(Mutant::CountsItsOwnPauses) {
-            // As if it had been awake all the time.
+            // Replay the ticks that were missed during the pause.
             let missed = (life.led_at..self.now).step_by(100);
             missed.for_each(|at| asks.extend(leader.tick(state, Timestamp(at), now)));
         }
@@ -122,7 +122,7 @@ impl World {
         if mutants::planted(Mutant::WritesAtRest) && asks.is_empty() && self.rng.chance(100) {
             asks.push(Ask::Other(Command::Execute { steps: Vec::new() }));
         }
-        // What was under way when a member began to stand still may end meanwhile, so that it notices less of it.
+        // Allow 500 ms of slack: I/O that completes during a pause makes the pause look shorter.
         let listened_ms = self.now.saturating_sub(seat.hears_since) + 500;
         let any = !asks.is_empty();
         for ask in asks {
@@ -142,7 +142,8 @@ impl World {
         let Some(seat) = self.seats.get_mut(&id) else { return };
         let now = seat.clocks(self.now);
         let Some(life) = &mut seat.life else { return };
-        // Users are kept from what is too new by the shell, which is not here. All others have to know it themselves.
+        // In production, a layer that is not simulated rejects user commands in too new a format. Other senders must
+        // check this themselves.
         let is_too_new = command.level() > life.state.level().max(self.options.first_level);
         if is_too_new && matches!(principal, Principal::User { .. }) && !mutants::planted(Mutant::WritesAhead) {
             return;
@@ -151,7 +152,7 @@ impl World {
         let ticket = Ticket(life.next_ticket);
         life.tickets.insert(ticket, asked);
         if seat.full_until > self.now {
-            // As the replica says it, before the member sees the command.
+            // Like the real replica, reject the command before Raft sees it.
             let incarnation = seat.incarnation();
             return self.after(1, Event::Full { member: id, incarnation, ticket });
         }
@@ -165,7 +166,7 @@ impl World {
         }
     }
 
-    /// A user asks to read what is true now.
+    /// Handles a linearizable read request.
     pub(super) fn asked_to_read(&mut self, id: u64, reading: Reading) {
         mutants::enter(id);
         let Some(seat) = self.seats.get_mut(&id) else { return };
@@ -183,7 +184,7 @@ impl World {
         self.member_takes(id, Input::Read(ticket));
     }
 
-    /// A read is answered, or refused.
+    /// Completes or rejects a read.
     pub(super) fn read(&mut self, id: u64, ticket: Ticket, answered: bool) {
         let Some(life) = self.seats.get_mut(&id).and_then(|it| it.life.as_mut()) else { return };
         let seen = life.member.applied().index;
@@ -193,14 +194,14 @@ impl World {
         }
         if let Some(Reading { name, app, known }) = life.reads.remove(&ticket).filter(|_| answered) {
             self.figures.reads += 1;
-            // An answer that was made for somebody else some time ago.
+            // The bug serves a stale cached state.
             let remembers = mutants::planted(Mutant::AnswersFromMemory);
             let there = check::seen(if remembers { &life.past } else { &life.member.machine().0 }, &app);
             self.see(&Fact::Read { name: &name, there: &there, member: id, known, seen });
         }
     }
 
-    /// A client's question arrives.
+    /// Handles a client's command.
     pub(super) fn asked(&mut self, id: u64, client: usize, name: String, command: Command) {
         mutants::enter(id);
         let Some(seat) = self.seats.get(&id) else { return };
@@ -231,7 +232,7 @@ impl World {
         let Some(life) = &mut seat.life else { return };
         let now = life.member.moment(clocks);
         let Some(asked) = life.tickets.remove(&ticket) else {
-            return self.checks.fail("honesty", format!("member {id} answered {ticket:?} twice"));
+            return self.checks.fail("honesty", format!("server {id} responded to {ticket:?} twice"));
         };
         match asked {
             Asked::Client { client, name } => {
@@ -264,7 +265,7 @@ impl World {
 
     fn answer(&mut self, id: u64, client: usize, name: String, told: Told) {
         let (from, to) = (Place::Member(id), Place::Client(client));
-        // What was decided holds, whether its client ever hears of it or not.
+        // The outcome counts even if the response is lost.
         self.see(&Fact::Answered { name: &name, answer: &told });
         if self.network.is_cut(from, to) || self.rng.chance(self.options.loss) {
             return;
@@ -273,7 +274,7 @@ impl World {
         self.at(at, Event::Answered { client, name, told: Box::new(told) });
     }
 
-    /// A disk without room: a command was refused.
+    /// Rejects a request because the disk is full.
     pub(super) fn refuse(&mut self, id: u64, incarnation: u64, ticket: Ticket) {
         let Some(seat) = self.seats.get_mut(&id).filter(|it| it.incarnation() == incarnation) else { return };
         let Some(life) = &mut seat.life else { return };
@@ -285,7 +286,7 @@ impl World {
         self.drain(id);
     }
 
-    /// Whether a node that was given up had been reachable for long.
+    /// Tells the checkers how long a node that was marked lost had been reachable.
     pub(super) fn judge_loss(&mut self, command: &Command) {
         let Command::Lose { node } = command else { return };
         let machines = self.nodes.iter().take(self.options.n_agents);
@@ -294,8 +295,8 @@ impl World {
         let loss_after_ms = self.options.loss_after_ms;
         let find_ms = Pace::of(loss_after_ms).find_ms(STEP_DOWN_MS);
         let (mut reachable_ms, mut allowed_ms) = (self.now - seat.well_since, loss_after_ms * 9 / 10);
-        // A message that is lost is a connection that is lost, and members that stand still or are cut off cost an
-        // attempt each: finding the leader takes more than one round.
+        // A lost message costs a connection, and each paused or partitioned server costs an attempt, so finding the
+        // leader can take several rounds.
         if self.options.loss > 0 || reachable_ms <= allowed_ms {
             let oldest = seat.ways.values().min().copied().unwrap_or(self.now);
             (reachable_ms, allowed_ms) = (self.now - oldest, loss_after_ms + 4 * find_ms);
@@ -304,7 +305,7 @@ impl World {
     }
 }
 
-/// What a member says of itself whose program reads formats up to `level`.
+/// Returns the announcement of a server whose binary supports format version `level`.
 fn announcement(state: &State, member: u64, level: u32) -> Option<Command> {
     if level == LEVEL { state.announcement(member, false) } else { Some(Command::Announce { member, level }) }
 }

@@ -1,16 +1,16 @@
-//! The one source of chance in a simulated world.
+//! The simulation's only source of randomness.
 
-/// A small generator of numbers (splitmix64). The same seed gives the same numbers for ever.
+/// A SplitMix64 generator. A seed always produces the same sequence.
 #[derive(Clone, Debug)]
 pub struct Rng(u64);
 
 impl Rng {
-    /// The generator of a seed.
+    /// Creates a generator from a seed.
     pub const fn new(seed: u64) -> Self {
         Self(seed)
     }
 
-    /// The next number, any of them.
+    /// Returns the next 64 random bits.
     pub const fn any(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let mut it = self.0;
@@ -19,30 +19,31 @@ impl Rng {
         it ^ (it >> 31)
     }
 
-    /// A number below `n`; 0 where there is none.
+    /// Returns a number below `n`, or 0 if `n` is 0.
     pub const fn below(&mut self, n: u64) -> u64 {
         if n == 0 { 0 } else { self.any() % n }
     }
 
-    /// A number from `low` to `high`, both included.
+    /// Returns a number in `low..=high`.
     pub const fn range(&mut self, low: u64, high: u64) -> u64 {
         low + self.below(high - low + 1)
     }
 
-    /// True in so many of a thousand cases.
+    /// Returns true with a probability of `permille` / 1000.
     pub const fn chance(&mut self, permille: u64) -> bool {
         self.below(1000) < permille
     }
 
-    /// One of these.
+    /// Returns a random element.
     ///
     /// # Panics
-    /// If there is none.
+    ///
+    /// Panics if `from` is empty.
     pub fn pick<'a, T>(&mut self, from: &'a [T]) -> &'a T {
         &from[self.below(from.len() as u64) as usize]
     }
 
-    /// A waiting time around `mean`: from a fourth of it to seven fourths.
+    /// Returns a delay between 25% and 175% of `mean`.
     pub const fn around(&mut self, mean: u64) -> u64 {
         self.range(mean / 4, mean + mean * 3 / 4)
     }

@@ -1,4 +1,4 @@
-//! Members: the real raft member, log and leader, on a simulated disk and network.
+//! Simulated servers: the real Raft member, log and leader loop on a simulated disk and network.
 
 use super::EPOCH;
 use super::disk::Platter;
@@ -20,44 +20,43 @@ use scheduler::sessions::{self, Sent, Sessions};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-/// What goes into one message, and what the wire takes: in proportion as in the program, and small, so that worlds come
-/// near it.
+/// The append size and the frame limit. They have the production ratio but are small enough for runs to reach.
 const APPEND_BYTES: usize = 2 << 10;
 const FRAME_BYTES: usize = 16 * APPEND_BYTES;
 
-/// Clocks that are right again are believed after so long: others' are heard by then.
+/// Corrected clocks are trusted after this time, once the servers have exchanged readings.
 const CORRECTED_MS: u64 = 30_000;
 
-/// The calendar is off by no more: what clocks differ by, and the time from a stamp to its entry's turn.
+/// The tolerance for timestamps. It covers clock skew and the delay between stamping and applying an entry.
 const CALENDAR_MS: u64 = 60_000;
 
-/// So many rounds without an end are a hot loop.
+/// More rounds than this without going idle count as a busy loop.
 const MAX_ROUNDS: u32 = 10_000;
 
-/// A machine of the control plane.
+/// A server's host.
 pub(super) struct Seat {
     disk: Platter,
     incarnation: u64,
     pub(super) life: Option<Life>,
-    /// Its wall clock is ahead by so much.
+    /// The constant offset of its wall clock.
     pub(super) skew_ms: u64,
-    /// And was set wrongly by so much more.
+    /// An additional offset from a clock fault.
     pub(super) jump_ms: i64,
-    /// It stands still until then.
+    /// The process is paused until this time.
     pub(super) paused_until: u64,
-    /// Since when it has heard what it was told, while it leads.
+    /// Since when it has been able to receive heartbeats as the leader.
     pub(super) hears_since: u64,
-    /// Its disk has no room until then.
+    /// The disk is full until this time.
     pub(super) full_until: u64,
 }
 
-/// A running process.
+/// A running server process.
 pub(super) struct Life {
     pub(super) member: Member<Replica>,
-    /// The level of formats that its program reads.
+    /// The highest format version that its binary supports.
     pub(super) level: u32,
     pub(super) log: Log,
-    /// What is to be written, in order.
+    /// Pending disk writes, in order.
     pub(super) readies: VecDeque<Ready>,
     pub(super) writing: bool,
     pub(super) chore: Option<(Chore<Replica>, u64)>,
@@ -65,44 +64,43 @@ pub(super) struct Life {
     pub(super) reads: BTreeMap<Ticket, Reading>,
     pub(super) next_ticket: u64,
     n_ticks: u64,
-    /// Time has passed, or somebody asked for something: there may be something to do for who leads.
+    /// Whether a tick or request may have created work for the leader loop.
     due: bool,
-    /// When it last did what time alone asks of who leads; only planted faults read it.
+    /// When the leader loop last ticked. Only injected bugs read this.
     pub(super) led_at: u64,
     pub(super) leader: Option<Leader>,
     pub(super) sessions: Sessions,
-    /// What was sent over each of their connections.
+    /// What has been sent on each agent connection.
     pub(super) sent: BTreeMap<u64, Sent>,
-    /// What the sessions want to be sure of.
+    /// The sessions' pending linearizable reads.
     pub(super) session_reads: BTreeMap<Ticket, u64>,
-    /// What the leader goes by.
+    /// The state that the leader plans from.
     pub(super) state: State,
-    /// What it was some time ago; only planted faults read it.
+    /// An older state. Only injected bugs read this.
     pub(super) past: State,
 }
 
 impl Seat {
-    /// What its clocks show.
     pub(super) fn clocks(&self, now: u64) -> Now {
         Now { steady_ms: now, wall_ms: (EPOCH + now + self.skew_ms).saturating_add_signed(self.jump_ms) }
     }
 
-    /// The cluster's own time as the member knows it, while it lives.
+    /// Returns the server's view of cluster time, if it is running.
     pub(super) fn moment(&self, now: u64) -> Option<Moment> {
         Some(self.life.as_ref()?.member.moment(self.clocks(now)))
     }
 
-    /// No more power cuts.
+    /// Cancels a scheduled power cut.
     pub(super) fn extinguish(&self) {
         self.disk.light(0);
     }
 
-    /// Counts its starts.
+    /// Returns the number of starts.
     pub(super) const fn incarnation(&self) -> u64 {
         self.incarnation
     }
 
-    /// What the member has applied, while it lives.
+    /// Returns the applied state, if the server is running.
     pub(super) fn state(&self) -> Option<&State> {
         self.life.as_ref().map(|it| &it.member.machine().0)
     }
@@ -136,7 +134,7 @@ impl World {
     pub(super) fn start_member(&mut self, id: u64) {
         mutants::enter(id);
         let founders: Vec<u64> = self.founders().into_keys().collect();
-        // Who comes later is told who votes.
+        // A server that joins later learns the voters from the leader.
         let voters = if founders.contains(&id) { founders } else { Vec::new() };
         let members = self.all_members().map(|it| (it, super::nodes::address_of(it))).collect();
         let Some(seat) = self.seats.get_mut(&id).filter(|it| it.life.is_none()) else { return };
@@ -148,18 +146,18 @@ impl World {
         let (log, recovered) = match Log::open(Arc::new(seat.disk.clone()), options) {
             Ok(it) => it,
             Err(_) if seat.disk.is_burnt() => {
-                // The power was cut while it looked at what the last cut had left.
+                // The power was cut again during recovery.
                 let rng = &mut self.rng;
                 seat.disk.crash(|n| rng.below(n));
-                self.say(format_args!("member {id} crashes at its start"));
+                self.say(format_args!("server {id} crashes during startup"));
                 return self.member_will_be_back(id);
             }
-            Err(error) => return self.checks.fail("recovery", format!("member {id} cannot start: {error}")),
+            Err(error) => return self.checks.fail("recovery", format!("server {id} cannot start: {error}")),
         };
         let level = if seat.incarnation == 1 && !voters.is_empty() { self.options.first_level } else { LEVEL };
         let config = Config {
             incarnation: seat.incarnation,
-            // Nothing random: which member ticks when is up to the seed.
+            // Use fixed timeouts, so that only the seed decides the order of elections.
             election_ticks: (10 + id as usize, 11 + id as usize),
             snapshot_entries: self.options.snapshot_entries,
             keep_entries: self.options.snapshot_entries / 2,
@@ -169,7 +167,7 @@ impl World {
         };
         let member = match Member::new(config, recovered, || Replica(State::new()), seat.clocks(self.now)) {
             Ok(it) => it,
-            Err(error) => return self.checks.fail("recovery", format!("member {id} cannot start: {error}")),
+            Err(error) => return self.checks.fail("recovery", format!("server {id} cannot start: {error}")),
         };
         let state = member.machine().0.clone();
         seat.life = Some(Life {
@@ -196,12 +194,12 @@ impl World {
             state: state.clone(),
             past: state.clone(),
         });
-        self.say(format_args!("member {id} starts at {}", state.index()));
+        self.say(format_args!("server {id} starts at index {}", state.index()));
         self.see(&Fact::Started { member: id, level, state: &state });
         self.drain(id);
     }
 
-    /// The power of a member's machine is cut.
+    /// Cuts a server's power.
     pub(super) fn crash_member(&mut self, id: u64) {
         mutants::enter(id);
         let Some(seat) = self.seats.get_mut(&id).filter(|it| it.life.is_some()) else { return };
@@ -209,7 +207,7 @@ impl World {
         let rng = &mut self.rng;
         seat.disk.crash(|n| rng.below(n));
         self.figures.faults += 1;
-        self.say(format_args!("member {id} crashes"));
+        self.say(format_args!("server {id} crashes"));
         let of_it = |it: &super::world::Link| it.member == id || it.to == Some(id);
         let lost: Vec<u64> = self.links.iter().filter(|it| of_it(it.1)).map(|it| *it.0).collect();
         for link in lost {
@@ -217,7 +215,7 @@ impl World {
         }
     }
 
-    /// Lets a member end in the middle of one of its next writes.
+    /// Schedules a power cut during one of the server's next writes.
     pub(super) fn light_fuse(&mut self, id: u64) {
         let n = self.rng.range(1, 12);
         if let Some(seat) = self.seats.get(&id) {
@@ -234,7 +232,7 @@ impl World {
         }
     }
 
-    /// Tells the other members what the clocks show, every second.
+    /// Sends the server's clock reading to its peers once a second.
     fn tell_time(&mut self, id: u64) {
         let Some(life) = self.seats.get_mut(&id).and_then(|it| it.life.as_mut()) else { return };
         life.n_ticks += 1;
@@ -246,7 +244,7 @@ impl World {
         for other in self.all_members().filter(|it| *it != id) {
             let places = (Place::Member(id), Place::Member(other));
             for at in self.network.arrivals(places.0, places.1, self.now, &self.options, &mut self.rng) {
-                // Who stands still tells nothing. It is drawn all the same: seeds keep their stories.
+                // A paused server sends nothing. The random numbers are drawn anyway, to keep existing seeds stable.
                 if !stands_still {
                     self.at(at, Event::Peer { to: other, input: Box::new(Input::Clock(id, reading)) });
                 }
@@ -296,7 +294,7 @@ impl World {
         self.drain(id);
     }
 
-    /// Sends what a member promises once these are written.
+    /// Sends the messages that were waiting for these writes.
     fn promise(&mut self, id: u64, numbers: &[u64]) {
         for number in numbers {
             let Some(life) = self.seats.get_mut(&id).and_then(|it| it.life.as_mut()) else { return };
@@ -330,7 +328,7 @@ impl World {
         self.clocks_right_since.is_some_and(|it| self.now >= it + CORRECTED_MS)
     }
 
-    /// Does what the thread of a real member does.
+    /// Runs the server's main loop until it is idle.
     pub(super) fn drain(&mut self, id: u64) {
         let clocks_are_believed = self.clocks_are_believed();
         for _ in 0..MAX_ROUNDS {
@@ -348,7 +346,7 @@ impl World {
                 }
                 life.readies.push_back(ready);
             }
-            // Nothing to write: nothing to wait for.
+            // An empty write completes immediately.
             let mut written = Vec::new();
             while !life.writing
                 && let Some(ready) = life.readies.pop_front_if(|it| it.frame.is_empty() && it.install.is_none())
@@ -374,7 +372,7 @@ impl World {
                     life.due |= !output.events.is_empty() || !output.answers.is_empty() || output.status.is_some();
                     self.took(id, output);
                 }
-                Err(error) => return self.checks.fail("recovery", format!("member {id} cannot go on: {error}")),
+                Err(error) => return self.checks.fail("recovery", format!("server {id} cannot continue: {error}")),
             }
             let Some(life) = self.seats.get_mut(&id).and_then(|it| it.life.as_mut()) else { return };
             idle &= !std::mem::take(&mut life.due) || !self.lead(id);
@@ -382,19 +380,19 @@ impl World {
                 return;
             }
         }
-        self.checks.fail("progress", format!("member {id} never comes to rest: a hot loop"));
+        self.checks.fail("progress", format!("server {id} is in a busy loop"));
     }
 
     fn send_peer(&mut self, from: u64, to: u64, is_snapshot: bool, bytes: usize, input: impl Fn() -> Input) {
-        // A snapshot travels in parts.
+        // Snapshots are sent in chunks.
         if bytes > FRAME_BYTES && !is_snapshot {
-            let how = format!("member {from} sends {bytes} bytes to {to}: the wire takes {FRAME_BYTES}");
+            let how = format!("server {from} sends {bytes} bytes to {to}; the frame limit is {FRAME_BYTES}");
             return self.checks.fail("bounds", how);
         }
         let places = (Place::Member(from), Place::Member(to));
         let arrivals = self.network.arrivals(places.0, places.1, self.now, &self.options, &mut self.rng);
         if is_snapshot {
-            self.say(format_args!("member {from} sends a snapshot to {to}"));
+            self.say(format_args!("server {from} sends a snapshot to {to}"));
             let sent = Input::SnapshotSent(to, !arrivals.is_empty());
             self.after(500, Event::Peer { to: from, input: Box::new(sent) });
         }
@@ -403,11 +401,11 @@ impl World {
         }
     }
 
-    /// Passes on what a member tells after applying.
+    /// Handles a server's output after it applies entries.
     fn took(&mut self, id: u64, output: Output<Replica>) {
         if let Some(index) = output.replaced {
             let Some(life) = self.seats.get_mut(&id).and_then(|it| it.life.as_mut()) else { return };
-            // What was applied behind it at once is told next.
+            // Entries applied right after the snapshot are reported below.
             let behind = output.events.first().map(|it| it.1.before.clone());
             let state = behind.unwrap_or_else(|| life.member.machine().0.clone());
             life.state = state.clone();
@@ -415,7 +413,7 @@ impl World {
                 leader.note_gap(&state);
             }
             life.sessions.note_gap();
-            self.say(format_args!("member {id} is replaced up to {index}"));
+            self.say(format_args!("server {id} installs a snapshot at index {index}"));
             self.see(&Fact::Replaced { member: id, state: &state });
         }
         let any = !output.events.is_empty();
@@ -427,7 +425,7 @@ impl World {
                 self.say(format_args!("{index} {:?} by {:?}: {result:?}", taken.entry.command, taken.entry.principal));
             }
             let right = self.clocks_are_believed() && index > self.stamped_wrongly;
-            // Whoever stamped it may have stood still since.
+            // The server that stamped the entry may have been paused since.
             let since = self.now.saturating_sub(CALENDAR_MS * self.options.life.slower);
             let wall = right.then_some(EPOCH + since..=EPOCH + self.now + CALENDAR_MS);
             self.see(&Fact::Applied { member: id, first, taken: &taken, lived_ms: self.now, wall });
@@ -456,10 +454,10 @@ impl World {
         }
         let machine = self.seats.get(&id).and_then(|it| it.life.as_ref()).map(|it| it.member.machine());
         if any && machine.is_some_and(|it| it.has_strayed(id)) {
-            self.checks.fail("state", format!("member {id} has another state than the others"));
+            self.checks.fail("state", format!("the state of server {id} has diverged"));
         }
         if let Some(status) = output.status {
-            self.say(format_args!("member {id}: {status:?}"));
+            self.say(format_args!("server {id}: {status:?}"));
             self.office(id, status);
         }
         for (ticket, res) in output.reads {

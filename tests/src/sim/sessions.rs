@@ -1,4 +1,4 @@
-//! The shell around a member's real sessions: agents' messages in, letters out, questions to the log.
+//! Drives a server's real agent sessions: delivers agents' messages, sends replies and submits commands.
 
 use super::network::Place;
 use super::office::Asked;
@@ -12,7 +12,7 @@ use scheduler::sessions::{Answer, Effect, Letter, Sent};
 use std::sync::Arc;
 
 impl World {
-    /// An agent's message arrives at the member that it is for.
+    /// Delivers an agent's message to its server.
     pub(super) fn agent_says(&mut self, link: u64, message: FromAgent) {
         let Some(it) = self.links.get(&link).copied() else { return };
         let id = it.to.unwrap_or(it.member);
@@ -32,7 +32,7 @@ impl World {
             && mutants::planted(Mutant::AcksReportsAtOnce)
             && self.rng.chance(200)
         {
-            // And before it comes to writing it, something else is more urgent.
+            // Acknowledge the report and then drop it.
             return self.send_to_agent(link, ToAgent::Reported { sequence });
         }
         life.sessions.said(link, message, &life.state, now);
@@ -43,7 +43,7 @@ impl World {
         self.drain(id);
     }
 
-    /// A node's agent says that another node's container is gone, past the session that would not hear it.
+    /// Reports another node's container as removed, bypassing the session that would reject it.
     fn lie(&mut self, id: u64, n: usize) {
         let others = self.nodes.iter().enumerate().filter(|it| it.0 != n);
         let foreign = others.flat_map(|it| it.1.engine.containers.values()).map(|it| it.instance).next();
@@ -60,7 +60,7 @@ impl World {
         self.submit(id, &Principal::Agent(node), &command, Asked::Nobody);
     }
 
-    /// A connection is gone, and the member hears of it.
+    /// Tells the server that a connection has closed.
     pub(super) fn agent_gone(&mut self, id: u64, link: u64) {
         let now = Timestamp(self.now);
         let Some(life) = self.seats.get_mut(&id).and_then(|it| it.life.as_mut()) else { return };
@@ -68,7 +68,7 @@ impl World {
         life.sent.remove(&link);
     }
 
-    /// Does what the sessions want; whether they wanted anything.
+    /// Executes the sessions' effects. Returns whether there were any.
     pub(super) fn pump(&mut self, id: u64) -> bool {
         let mut any = false;
         loop {
@@ -98,14 +98,14 @@ impl World {
         let ticket = Ticket(life.next_ticket);
         life.session_reads.insert(ticket, question);
         if mutants::planted(Mutant::HearsOnlyTheRegistered) && seat.full_until > self.now {
-            // As if nobody were known without an entry in the log.
+            // The bug makes registration depend on a log write.
             let incarnation = seat.incarnation();
             return self.after(1, Event::Full { member: id, incarnation, ticket });
         }
         life.member.handle(Input::Read(ticket), now);
     }
 
-    /// The log answered the sessions.
+    /// Passes the result of a command or read to the sessions.
     pub(super) fn session_answered<T>(
         &mut self,
         id: u64,
@@ -126,7 +126,7 @@ impl World {
         self.pump(id);
     }
 
-    /// Sends what the sessions have for one agent.
+    /// Sends the sessions' queued messages to one agent.
     fn post(&mut self, id: u64, link: u64) {
         let part_bytes =
             if mutants::planted(Mutant::AssignsInOneFrame) { usize::MAX } else { self.options.frame_bytes / 8 };
@@ -135,7 +135,7 @@ impl World {
             let Some(life) = self.seats.get_mut(&id).and_then(|it| it.life.as_mut()) else { return };
             match life.sessions.next(link) {
                 None => return,
-                // The members of a world are those that its agents know from the start.
+                // Simulated agents know all servers from the start.
                 Some(Letter::Say(ToAgent::Keep { .. })) => {}
                 Some(Letter::Say(message)) => self.send_to_agent(link, message),
                 Some(Letter::News { mut node, news }) => {
@@ -144,7 +144,7 @@ impl World {
                         node = other.cloned().unwrap_or(node);
                     }
                     let sent = life.sent.entry(link).or_insert_with(|| Sent::in_parts_of(part_bytes));
-                    // An old backup, or a member that answers from the past.
+                    // As if from an old backup or a stale server.
                     let stale = mutants::planted(Mutant::ObeysOldGenerations) && sent.is_new();
                     let state = Arc::new(if stale { life.past.clone() } else { life.state.clone() });
                     sent.note(news);
@@ -168,7 +168,7 @@ impl World {
         }
     }
 
-    /// Passes an agent on to the leader.
+    /// Relays an agent's connection to the leader.
     fn relay(&mut self, link: u64, to: u64, hello: FromAgent) {
         let Some(it) = self.links.get_mut(&link) else { return };
         let (from, member) = (it.member, Place::Member(to));
@@ -196,7 +196,7 @@ impl World {
         self.send_over(link, false, || Event::ToAgent { link, message });
     }
 
-    /// The member closes a connection; its agent hears of it after all that was said before.
+    /// Closes a connection from the server's side, after the messages in flight arrive.
     pub(super) fn close_link(&mut self, link: u64, ms: u64) {
         let said = self.links.get(&link).map_or(0, |it| it.last[1]);
         self.at((self.now + ms).max(said + 1), Event::LinkLost { link });

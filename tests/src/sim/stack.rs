@@ -11,7 +11,7 @@ use cluster::{
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// The seeds that play this workload.
+/// The seeds that run this workload.
 pub const SEEDS: Range<u64> = 500_000..600_000;
 
 /// The app with the release command.

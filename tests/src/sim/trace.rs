@@ -1,9 +1,9 @@
-//! What happened in a world, line by line, and a hash of it all.
+//! The trace of a run, and its hash.
 
 use std::fmt::Write as _;
 use std::hash::{DefaultHasher, Hasher};
 
-/// The story of one world.
+/// The event log of one run.
 #[derive(Clone, Debug)]
 pub struct Trace {
     hash: DefaultHasher,
@@ -13,7 +13,7 @@ pub struct Trace {
 }
 
 impl Trace {
-    /// An empty trace; with `keep` its lines can be read afterwards.
+    /// Creates an empty trace. Lines are stored only if `keep` is set.
     pub fn new(keep: bool) -> Self {
         Self { hash: DefaultHasher::new(), line: String::new(), kept: keep.then(Vec::new), n_lines: 0 }
     }
@@ -21,7 +21,7 @@ impl Trace {
     /// Adds a line.
     pub fn add(&mut self, now: u64, what: std::fmt::Arguments<'_>) {
         self.line.clear();
-        // A string takes everything.
+        // Writing to a `String` cannot fail.
         let _ = write!(self.line, "{:>4}.{:03} {what}", now / 1000, now % 1000);
         self.hash.write(self.line.as_bytes());
         self.n_lines += 1;
@@ -30,23 +30,23 @@ impl Trace {
         }
     }
 
-    /// The hash of all lines: equal for equal stories.
+    /// Returns the hash of all lines, which is equal for identical runs.
     pub fn hash(&self) -> u64 {
         self.hash.finish()
     }
 
-    /// How many lines there were.
+    /// Returns the number of lines.
     pub const fn n_lines(&self) -> u64 {
         self.n_lines
     }
 
-    /// The lines, where they were kept.
+    /// Returns the lines, if they were stored.
     pub fn lines(&self) -> &[String] {
         self.kept.as_deref().unwrap_or_default()
     }
 }
 
-/// A hash of bytes, the same in every run of one program.
+/// Hashes bytes, with the same result in every run of one binary.
 pub fn hash(bytes: &[u8]) -> u64 {
     let mut hasher = DefaultHasher::new();
     hasher.write(bytes);

@@ -1,4 +1,4 @@
-//! Users at work: they ask a member, wait for its answer, and ask again.
+//! Simulated users, who send one request at a time to a random server.
 
 use super::client;
 use super::network::Place;
@@ -7,11 +7,11 @@ use super::world::{Event, World};
 use crate::check::{Fact, Told};
 use cluster::Command;
 
-/// After so long without an answer a user goes on.
+/// A user's request timeout.
 const GIVES_UP_MS: u64 = 12_000;
 
 impl World {
-    /// A user's time to ask.
+    /// Lets a user send the next request.
     pub(super) fn user_acts(&mut self, client: usize) {
         if self.calm {
             return;
@@ -25,7 +25,7 @@ impl World {
         let (read_from, member) = (*self.rng.pick(&members), *self.rng.pick(&members));
         let (from, to) = (Place::Client(client), Place::Member(member));
         if self.rng.chance(300) {
-            // A read, on the side.
+            // Also send a concurrent read.
             let at = self.network.arrival(from, to, self.now, &self.options, &mut self.rng);
             if !self.network.is_cut(from, to) {
                 self.n_reads += 1;
@@ -42,13 +42,13 @@ impl World {
             wish
         });
         let it = &mut self.clients[client];
-        // Until it is known what became of it.
+        // Retry a deploy request until its outcome is known.
         it.again = Some(&command).filter(|it| matches!(it, Command::Deploy { .. })).cloned();
         it.n_asked += 1;
         let name = format!("user-{client}#{}", it.n_asked);
         it.open = Some((name.clone(), self.now + GIVES_UP_MS));
         self.figures.asked += 1;
-        self.say(format_args!("{name} asks member {member}: {command:?}"));
+        self.say(format_args!("{name} sends to server {member}: {command:?}"));
         self.see(&Fact::Asked { name: &name, command: &command });
         if self.network.is_cut(from, to) || self.rng.chance(self.options.loss) {
             return;
@@ -57,7 +57,7 @@ impl World {
         self.at(at, Event::Asked { member, client, name, command: Box::new(command) });
     }
 
-    /// An answer arrives.
+    /// Delivers a response.
     pub(super) fn answered(&mut self, client: usize, name: &str, told: &Told) {
         let known = !matches!(told, Told::Unknown);
         if let Told::Done(index, _) = told {
@@ -67,7 +67,7 @@ impl World {
         if known && self.clients[client].open.as_ref().is_some_and(|it| it.0 == name) {
             self.clients[client].again = None;
         }
-        self.say(format_args!("{name} is told {}", brief(told)));
+        self.say(format_args!("{name} receives {}", brief(told)));
         self.clients[client].open.take_if(|it| it.0 == name);
     }
 }

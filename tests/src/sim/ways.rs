@@ -1,11 +1,11 @@
-//! Which ways there are from an agent to the leader: by them it is judged whether its node may be given up.
+//! Tracks each agent's routes to the leader, which decide whether marking its node lost is justified.
 
 use super::network::Place;
 use super::world::World;
 use std::collections::BTreeMap;
 
 impl World {
-    /// Looks which ways there are from the agent of a node to the leader, and since when.
+    /// Updates the agent's routes to the leader and the time that each became usable.
     pub(super) fn look_at_ways(&mut self, n: usize) {
         let now = self.now;
         let runs = |it: &u64| self.seats[it].life.is_some() && self.seats[it].paused_until <= now;
@@ -29,12 +29,13 @@ impl World {
             way && runs(it) && knows(it)
         };
         let ways: Vec<u64> = members.iter().copied().filter(open).collect();
-        // Nothing is wrong that an agent could feel, but for one member that is not there.
+        // No fault affects the agent, apart from at most one unavailable server.
         let standing = |it: &u64| self.seats[it].life.is_some() && !runs(it);
         let well = ways.contains(&leading) && ways.len() + 1 >= members.len() && !members.iter().any(standing);
         let before = std::mem::take(&mut self.nodes[n].ways);
-        // An agent that cannot reach the leader itself tries relays: when one goes away meanwhile, it has to find another
-        // one from then on. In a world that lives for hours relays are older than anything: it looks for one when it has to.
+        // An agent that cannot reach the leader directly uses a relay, and must search again when that relay
+        // disappears. In long runs, relays may have been usable long before the agent needed one, so losing the direct
+        // route also restarts the search.
         let is_needed = |it: u64| it != leading || self.options.life.slower > 1;
         let is_gone = |it: &(u64, u64)| it.0 == term && is_needed(it.1) && !ways.contains(&it.1);
         let closed = !ways.contains(&leading) && before.keys().any(is_gone);

@@ -1,4 +1,4 @@
-//! One world: its clock, what comes next, and its end.
+//! A simulation run: the clock, the event queue and the convergence check.
 
 use super::client::Client;
 use super::errands::Errand;
@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::iter::Sum;
 
-/// A whole cluster, its users and its bad luck.
+/// A simulated cluster with its users and faults.
 pub struct World {
     pub(super) now: u64,
     pub(super) rng: Rng,
@@ -30,44 +30,44 @@ pub struct World {
     pub(super) seats: BTreeMap<u64, Seat>,
     pub(super) nodes: Vec<NodeSeat>,
     pub(super) links: BTreeMap<u64, Link>,
-    /// A directory of an agent that is there twice.
+    /// The agent whose data directory is currently duplicated.
     pub(super) copied: Option<Copied>,
-    /// What an operator asked for besides the users.
+    /// The number of operator commands.
     pub(super) n_operations: u64,
     pub(super) clients: Vec<Client>,
-    /// Counts what users have read.
+    /// The number of user reads.
     pub(super) n_reads: u64,
     pub(super) checks: Checks,
-    /// Chooses what a user asks for next.
+    /// Generates a user's next command.
     pub(super) workload: fn(&cluster::State, &mut Rng) -> Command,
     pub(super) calm: bool,
-    /// Since when no member's wall clock is set wrongly.
+    /// Since when all wall clocks have been correct.
     pub(super) clocks_right_since: Option<u64>,
-    /// Entries up to this one may have been stamped when clocks were wrong, and wait for a quorum ever since.
+    /// Entries up to this index may have been stamped by a wrong clock and committed later.
     pub(super) stamped_wrongly: u64,
     pub(super) next_link: u64,
-    /// The newest entry that some user was told is done.
+    /// The highest index acknowledged to any user.
     pub(super) acknowledged: u64,
     pub(super) figures: Figures,
     trace: Trace,
-    /// In boxes: they are moved about a lot.
+    /// Events are boxed because the map moves them often.
     queue: BTreeMap<(u64, u64), Box<Event>>,
     sequence: u64,
 }
 
-/// A connection of an agent to a member. What is sent arrives in order, until one message does not arrive at all.
+/// An agent's connection to a server. Messages arrive in order until one is lost, and none arrive after that.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Link {
     pub(super) node: usize,
     pub(super) member: u64,
-    /// The leader that the member passes it on to.
+    /// The leader that the server relays it to.
     pub(super) to: Option<u64>,
-    /// By direction, to the member first: nothing arrives any more.
+    /// Whether each direction is stalled: to the server, then to the agent.
     pub(super) stuck: [bool; 2],
     pub(super) last: [u64; 2],
 }
 
-/// What comes next.
+/// A scheduled event.
 #[derive(Debug)]
 pub(super) enum Event {
     Tick(u64),
@@ -93,7 +93,7 @@ pub(super) enum Event {
     Undo(Undo),
 }
 
-/// What goes wrong from time to time.
+/// A recurring kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fault {
     Partition,
@@ -111,7 +111,7 @@ pub(super) enum Fault {
     Expiry,
 }
 
-/// And ends again.
+/// The end of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Undo {
     Partition,
@@ -119,34 +119,34 @@ pub(super) enum Undo {
     Daemon(usize),
     Node(usize),
     Agent(usize),
-    /// The agent that lives by a copy of another one's directory is stopped.
+    /// Stops the agent that runs from a copied data directory.
     Copy,
-    /// The wall clocks of these members are right again.
+    /// Corrects all wall clocks.
     Clocks,
-    /// The storm is over.
+    /// Ends all faults.
     Everything,
 }
 
-/// What a run amounted to.
+/// Statistics of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Figures {
     /// Faults of all kinds.
     pub faults: u64,
-    /// Entries of the log.
+    /// Log entries.
     pub entries: u64,
-    /// Nodes that got another name.
+    /// Node renames.
     pub renames: u64,
-    /// Copies of agents' directories that came and were stopped.
+    /// Copied data directories whose agent was started and stopped.
     pub copies: u64,
-    /// Those of them for which both agents were turned away.
+    /// Copies for which both agents were rejected.
     pub copies_refused: u64,
     /// Containers started.
     pub starts: u64,
-    /// Questions asked by clients.
+    /// Client requests.
     pub asked: u64,
-    /// And answered for certain.
+    /// Requests with a definite outcome.
     pub answered: u64,
-    /// Reads answered.
+    /// Completed reads.
     pub reads: u64,
     /// Simulated milliseconds.
     pub simulated_ms: u64,
@@ -175,28 +175,28 @@ impl fmt::Display for Figures {
         let hours = *simulated_ms as f64 / 3_600_000.0;
         write!(
             f,
-            "{hours:.1} simulated hours, {faults} faults, {entries} log entries, {starts} containers started, {answered} \
-             of {asked} requests answered, {reads} reads"
+            "{hours:.1} simulated hours, {faults} faults, {entries} log entries, {starts} containers started, \
+             {answered} of {asked} requests completed, {reads} reads"
         )
     }
 }
 
-/// How a world ended.
+/// The result of a run.
 #[derive(Clone, Debug)]
 pub struct Verdict {
     /// Its seed.
     pub seed: u64,
-    /// The promise that was broken, if one was.
+    /// The violated invariant, if any.
     pub violation: Option<Violation>,
-    /// The hash of its story.
+    /// The hash of its trace.
     pub hash: u64,
-    /// Its story, where it was kept.
+    /// Its trace, if it was stored.
     pub trace: Vec<String>,
-    /// What it amounted to.
+    /// Its statistics.
     pub figures: Figures,
 }
 
-/// Plays one seed, with what may be planted in it.
+/// Runs one seed, optionally with an injected bug.
 pub fn play(seed: u64, mutant: Option<Mutant>, keep_trace: bool) -> Verdict {
     let mut rng = Rng::new(seed);
     let mut options = Options::draw(&mut rng);
@@ -227,7 +227,7 @@ fn play_with(seed: u64, rng: Rng, options: Options, mutant: Option<Mutant>, keep
     }
 }
 
-/// What a world that never comes to rest is blamed for is what was seen at its last looks.
+/// A run that never converges reports a violation from this many final checks.
 const LAST_LOOKS: u64 = 10;
 
 impl World {
@@ -272,7 +272,7 @@ impl World {
         let end = self.options.storm_ms + self.options.settle_ms;
         let look_ms = self.options.life.look_ms;
         let mut next_look = self.options.storm_ms + 5_000;
-        // What keeps it from its rest in the end, by promise: what is seen most often, not what happens to be under way.
+        // Count the final violations by invariant and report the most frequent, so that a transient one is not blamed.
         let mut seen: BTreeMap<&str, (u32, Violation)> = BTreeMap::new();
         while self.checks.violation().is_none() {
             let Some(((at, _), event)) = self.queue.pop_first() else { return };
@@ -282,7 +282,7 @@ impl World {
                 match self.is_at_rest() {
                     Ok(()) => return,
                     Err(violation) if at + LAST_LOOKS * look_ms < end => {
-                        self.say(format_args!("not at rest yet: {violation}"));
+                        self.say(format_args!("not converged yet: {violation}"));
                     }
                     Err(violation) => {
                         let n = seen.get(violation.promise).map_or(0, |it| it.0);
@@ -300,7 +300,7 @@ impl World {
         }
     }
 
-    /// Has happen what comes next; whether there was something.
+    /// Handles the next event. Returns false if there is none.
     pub(super) fn step(&mut self) -> bool {
         let Some(((at, _), event)) = self.queue.pop_first() else { return false };
         self.now = at;
@@ -359,7 +359,7 @@ impl World {
         self.queue.insert((at, self.sequence), Box::new(event));
     }
 
-    /// How long something goes on that lasts from `low` to `high` milliseconds where all happens at once.
+    /// Returns a random duration from `low` to `high` milliseconds, with `high` stretched to the run's time scale.
     pub(super) const fn lasting(&mut self, low: u64, high: u64) -> u64 {
         self.rng.range(low, high * self.options.life.slower)
     }
@@ -372,7 +372,7 @@ impl World {
         self.checks.see(fact);
     }
 
-    /// Sends over a connection, in order, until it is stuck.
+    /// Sends a message in order over a connection, unless it is stalled.
     pub(super) fn send_over(&mut self, link: u64, to_member: bool, wrap: impl FnOnce() -> Event) {
         let Some(it) = self.links.get_mut(&link) else { return };
         let direction = usize::from(!to_member);
@@ -380,11 +380,11 @@ impl World {
         let leader = Place::Member(it.to.unwrap_or(it.member));
         let cut = |from, to| if to_member { self.network.is_cut(from, to) } else { self.network.is_cut(to, from) };
         let relays = it.to.is_none() || self.seats.get(&it.member).is_some_and(|it| it.life.is_some());
-        // A lost segment is sent again; only a partition, or very bad luck, ends a connection.
+        // TCP retransmits lost segments, so only a partition or rare bad luck breaks a connection.
         let away = cut(node, member) || cut(member, leader) || !relays;
         let unlucky = !away && self.rng.chance(self.options.loss) && self.rng.chance(50);
         if unlucky && !it.stuck[direction] {
-            // Until it has another connection the agent has no way to the leader, whatever the network would let through.
+            // Until it reconnects, the agent has no route to the leader, even on a healthy network.
             let seat = &mut self.nodes[it.node];
             (seat.ways, seat.well_since) = (BTreeMap::new(), self.now);
         }

@@ -1,11 +1,11 @@
-//! Apps: created, changed, scaled, restarted, rolled back, deleted.
+//! Creating, updating, scaling, restarting, rolling back and deleting apps.
 
 mod app_deploy_integration_test {
     use crate::world::{World, app, plain, with};
     use cluster::{Health, Outcome};
     use serde_json::{Value, json};
 
-    /// An app with this health check comes up when the check passes, and not before.
+    /// Asserts that an app with this health check finishes deploying only once the check passes.
     fn comes_up_with(check: &Value) {
         let world = World::new();
         let id = world.change("POST /v2/apps", with(app("/a", 1), json!({ "healthChecks": [check] })));
@@ -17,7 +17,7 @@ mod app_deploy_integration_test {
         assert_eq!((&a["tasksRunning"], &a["tasksHealthy"]), (&json!(1), &json!(1)));
     }
 
-    /// An app that has failed so often that its launches wait.
+    /// Returns a cluster with an app in launch backoff.
     fn crash_looping() -> World {
         let world = World::new();
         world.change("POST /v2/apps", plain("/a", 1));
@@ -153,8 +153,8 @@ mod app_deploy_integration_test {
         assert_eq!((&a["tasksUnhealthy"], &a["deployments"][0]["id"]), (&json!(1), &json!(id)));
     }
 
-    /// Better: a deployment that makes no progress until its deadline has failed, and says what it waited for;
-    /// Marathon's goes on for ever.
+    /// Better: A deployment that makes no progress until its deadline fails and reports what it was waiting for. In
+    /// Marathon it runs forever.
     #[test]
     fn an_unhealthy_app_fails_to_deploy_because_health_checks_takes_too_long_to_pass() {
         let world = World::new();
@@ -164,7 +164,7 @@ mod app_deploy_integration_test {
         world.pass(59);
         assert_eq!(world.outcome(&id), None);
         world.pass(2);
-        let Some(Outcome::Failed { reason, .. }) = world.outcome(&id) else { panic!("it has failed") };
+        let Some(Outcome::Failed { reason, .. }) = world.outcome(&id) else { panic!("the deployment should have failed") };
         assert!(reason.contains("have not passed their health checks"), "{reason}");
     }
 
@@ -197,7 +197,7 @@ mod app_deploy_integration_test {
         world.done("PUT /v2/apps/a", json!({ "instances": 4 }));
         assert_eq!((world.tasks("/a").len(), &world.tasks("/a")[0]), (4, &first[0]));
         world.done("PUT /v2/apps/a", json!({ "instances": 1 }));
-        assert_eq!(world.tasks("/a"), first, "the one that was there first stays");
+        assert_eq!(world.tasks("/a"), first, "the oldest instance is kept");
     }
 
     #[test]
@@ -218,7 +218,7 @@ mod app_deploy_integration_test {
         assert_eq!(world.get("/v2/apps/a/versions"), json!({ "versions": [world.app("/a")["version"]] }));
     }
 
-    /// Better: versions are listed newest first; Marathon promises no order.
+    /// Better: Versions are listed newest first. Marathon does not define an order.
     #[test]
     fn correctly_version_apps_on_update() {
         let world = World::new();
@@ -240,7 +240,7 @@ mod app_deploy_integration_test {
         let before = world.tasks("/a")[0].clone();
         let answer = world.ask(&format!("DELETE /v2/apps/a/tasks/{before}"), Value::Null);
         assert_eq!((answer.status, &answer.json["task"]["id"]), (200, &json!(before)));
-        assert!(!world.is_deploying(), "a kill is no deployment");
+        assert!(!world.is_deploying(), "a kill does not start a deployment");
         world.settle();
         assert!(world.tasks("/a").len() == 1 && world.tasks("/a")[0] != before);
     }
@@ -317,7 +317,7 @@ mod app_deploy_integration_test {
         assert!(!world.is_deploying());
     }
 
-    /// Better: only what the deployment changed is reverted, and instances that still run the old content stay.
+    /// Better: A rollback reverts only what the deployment changed, and keeps instances that still run the old version.
     #[test]
     fn manage_yet_another_deployment_rollback() {
         let world = World::new();
@@ -607,7 +607,7 @@ mod app_update_test {
     use crate::world::{World, app, plain, with};
     use serde_json::{Value, json};
 
-    /// An app after a change of it.
+    /// Returns the app after applying `update`.
     fn after(app: Value, update: Value) -> Value {
         let world = World::new();
         world.run(app);
@@ -747,7 +747,7 @@ mod app_update_format_test {
         world.run(plain("/a", 1));
         world.done("PUT /v2/apps/a", json!({ "killSelection": "OLDEST_FIRST" }));
         world.done("PUT /v2/apps/a", json!({ "instances": 2 }));
-        assert_eq!(world.app("/a")["killSelection"], "OLDEST_FIRST", "nothing said, nothing changed");
+        assert_eq!(world.app("/a")["killSelection"], "OLDEST_FIRST", "an omitted field keeps its value");
     }
 
     #[test]

@@ -1,15 +1,15 @@
-//! Holds `docs/behaviours.md` to the tests of this folder.
+//! Keeps the generated part of `docs/behaviours.md` in sync with the tests in this directory.
 
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
 const BEGIN: &str =
-    "<!-- What follows is written by a test: UPDATE_EXPECT=1 cargo test -p tests --test behaviours -->\n";
-const END: &str = "<!-- What was written by a test ends here. -->\n";
-/// So many behaviours are mirrored at least.
+    "<!-- BEGIN GENERATED: UPDATE_EXPECT=1 cargo test -p tests --test behaviours -->\n";
+const END: &str = "<!-- END GENERATED -->\n";
+/// The minimum number of mirrored behaviours.
 const AT_LEAST: usize = 250;
 
-/// One of Marathon's suites, and what is mirrored of it.
+/// A Marathon test suite and its mirrored behaviours.
 struct Suite {
     name: String,
     behaviours: Vec<Behaviour>,
@@ -17,29 +17,29 @@ struct Suite {
 
 struct Behaviour {
     name: String,
-    /// What Ekiden does instead, where it decides otherwise.
+    /// How Ekiden differs, if it does.
     better: Option<String>,
 }
 
 #[test]
-fn the_document_lists_exactly_what_is_mirrored() {
+fn document_is_up_to_date() {
     let suites = suites();
     let n: usize = suites.iter().map(|it| it.behaviours.len()).sum();
     assert!(n >= AT_LEAST, "only {n} behaviours are mirrored");
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/behaviours.md");
     let document = std::fs::read_to_string(&path).unwrap();
-    let (before, rest) = document.split_once(BEGIN).expect("the document has a place for the list");
-    let (_, after) = rest.split_once(END).expect("the list has an end");
+    let (before, rest) = document.split_once(BEGIN).expect("the document has a begin marker");
+    let (_, after) = rest.split_once(END).expect("the document has an end marker");
     let expected = format!("{before}{BEGIN}\n{}\n{END}{after}", list(&suites));
     if std::env::var_os("UPDATE_EXPECT").is_some() {
         std::fs::write(&path, expected).unwrap();
     } else {
-        assert!(document == expected, "docs/behaviours.md is not what is mirrored: run this with UPDATE_EXPECT=1");
+        assert!(document == expected, "docs/behaviours.md is out of date; rerun with UPDATE_EXPECT=1");
     }
 }
 
 #[test]
-fn suites_and_behaviours_are_read_from_sources() {
+fn parses_suites_and_behaviours_from_source() {
     let mut suites = Vec::new();
     let source = "//! X.\n\nmod a_b_test {\n    /// Better: more.\n    #[test]\n    fn it_is_so() {}\n\n    fn helper() {}\n\n    #[test]\n    fn and_so() {}\n}\n";
     read(source, &mut suites);
@@ -63,14 +63,14 @@ fn suites() -> Vec<Suite> {
     suites
 }
 
-/// Reads the suites of one file, as `cargo fmt` leaves it: modules at the margin, tests one step inside.
+/// Parses the suites of one `cargo fmt`-formatted file: modules are unindented, and tests are indented once.
 fn read(source: &str, suites: &mut Vec<Suite>) {
     let (mut better, mut is_test) = (None, false);
     for line in source.lines() {
         if let Some(module) = line.strip_prefix("mod ").and_then(|it| it.strip_suffix(" {")) {
             let words = module.split('_').map(|it| format!("{}{}", it[..1].to_uppercase(), &it[1..]));
             let name = words.collect();
-            // The last one is the one that is being read; a suite may be told in several files.
+            // Keep the current suite last. A suite may span several files.
             let there = suites.iter().position(|it: &Suite| it.name == name);
             let suite = there.map_or_else(|| Suite { name, behaviours: Vec::new() }, |n| suites.remove(n));
             suites.push(suite);
@@ -92,13 +92,13 @@ fn read(source: &str, suites: &mut Vec<Suite>) {
 fn list(suites: &[Suite]) -> String {
     let n: usize = suites.iter().map(|it| it.behaviours.len()).sum();
     let mut text =
-        format!("{n} behaviours of {} suites.\n\n| Suite | Mirrored | Behaviours |\n|---|---|---|\n", suites.len());
+        format!("The tests cover {n} behaviours from {} suites.\n\n| Suite | Count | Behaviours |\n|---|---|---|\n", suites.len());
     for Suite { name, behaviours } in suites {
         let names: Vec<&str> = behaviours.iter().map(|it| it.name.as_str()).collect();
         let _ = writeln!(text, "| `{name}` | {} | {} |", names.len(), names.join("; "));
     }
     text.push_str(
-        "\n## Better\n\nWhere Ekiden decides otherwise on purpose, the test of the name shows what it does.\n\n",
+        "\n## Intentional differences\n\nFor these behaviours, the test asserts what Ekiden does instead.\n\n",
     );
     text.push_str("| Suite | Behaviour | Ekiden |\n|---|---|---|\n");
     for suite in suites {

@@ -1,4 +1,4 @@
-//! Groups: what they are, what a change of one is, and how it comes up.
+//! Group structure, updates and deployment order.
 
 mod root_group_test {
     use crate::tree::{after, around, group, group_after, path, small};
@@ -56,7 +56,7 @@ mod root_group_test {
         assert!(["/test", "/test/foo", "/test/foo/one"].iter().all(|it| world.has_group(it)));
     }
 
-    /// Better: a group that somebody made is not replaced in silence; it is to be removed first.
+    /// Better: An explicitly created group is never replaced silently. Remove it first.
     #[test]
     fn can_replace_a_group_without_apps_by_an_app_definition() {
         let world = World::new();
@@ -114,7 +114,7 @@ mod root_group_test {
         let a = group_after(group("/test/a", vec![small("/test/a/x", 1)]), &["/test/b"]);
         let b = group("/test/b", vec![after(small("/test/b/y", 1), &["/test/a/x"])]);
         assert_eq!(world.put_group(around("/test", vec![a, b])), Err(Rejected::Cyclic));
-        assert!(world.apps().is_empty() && !world.has_group("/test"), "a refusal changes nothing");
+        assert!(world.apps().is_empty() && !world.has_group("/test"), "a rejected change has no effect");
     }
 
     #[test]
@@ -142,7 +142,7 @@ mod root_group_test {
     {
         let world = of(&["/test/a", "/test/b"]);
         world.run_group(group("/test", vec![small("/test/a", 0)]));
-        assert_eq!(world.apps(), ["/test/a"], "what is not listed goes");
+        assert_eq!(world.apps(), ["/test/a"], "unlisted apps are removed");
     }
 
     #[test]
@@ -166,7 +166,7 @@ mod root_group_test {
         let only_dependencies =
             |it: &[&str]| group_after(cluster::GroupUpdate { apps: None, ..group("/test", vec![]) }, it);
         world.run_group(only_dependencies(&["/db"]));
-        assert_eq!(world.apps(), ["/db/app", "/test/app"], "what is not given stays");
+        assert_eq!(world.apps(), ["/db/app", "/test/app"], "omitted fields are kept");
         let of = |world: &World| world.state().group(&path("/test")).unwrap().current().unwrap().dependencies.clone();
         assert_eq!(of(&world), [path("/db")]);
         world.run_group(only_dependencies(&[]));
@@ -186,7 +186,7 @@ mod group_update_test {
             around("/test", vec![group("/test/foo", vec![]), group("/test/apps", vec![small("/test/apps/a", 1)])]);
         world.run_group(group_after(test, &["/other"]));
         assert_eq!(world.apps(), ["/test/apps/a"]);
-        assert!(world.has_group("/test/foo"), "empty ones are kept");
+        assert!(world.has_group("/test/foo"), "empty groups are kept");
         assert_eq!(world.state().group(&path("/test")).unwrap().current().unwrap().dependencies, [path("/other")]);
     }
 
@@ -235,12 +235,12 @@ mod group_deploy_integration_test {
     use cluster::{Command, Health, Outcome, Rejected};
     use serde_json::json;
 
-    /// The status with which the API answers a refusal.
+    /// Returns the HTTP status of a rejection.
     fn status(rejected: Rejected) -> u16 {
         api::transport::error::Error::from(rejected).answer().0.as_u16()
     }
 
-    /// An app with a health check, of which half may be missing during an update.
+    /// An app with a health check and a minimum health capacity of 0.5.
     fn checked(path: &str, n: u32, cmd: &str) -> cluster::AppSpec {
         let strategy = json!({ "minimumHealthCapacity": 0.5, "maximumOverCapacity": 0 });
         spec(&with(app(path, n), json!({ "cmd": cmd, "upgradeStrategy": strategy })))
@@ -407,7 +407,7 @@ mod group_deploy_integration_test {
         assert_eq!(status(refused), 422);
     }
 
-    /// The apps that have instances, after each round in which all agents obey.
+    /// Returns the apps that have instances after each round of agent reports.
     fn rounds(world: &World) -> Vec<Vec<String>> {
         let mut rounds = Vec::new();
         loop {

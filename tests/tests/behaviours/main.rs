@@ -1,9 +1,10 @@
-//! Marathon's behaviours, under the names that its own tests give them.
+//! Marathon's behaviours, under the names of Marathon's own tests.
 //!
-//! Each module inside a file is one of Marathon's suites, each test in it one of the suite's behaviours that make
-//! sense without Mesos, shown on Ekiden: over HTTP, in process, on a control plane in memory whose time and agents are
-//! moved by hand. Where Ekiden decides otherwise on purpose, the test shows what Ekiden does, and its comment says so.
-//! `docs/behaviours.md` lists them all; `document` holds it to what is here.
+//! Each inner module is a Marathon suite, and each test is one of its behaviours that applies without Mesos. The tests
+//! use HTTP against an in-process, in-memory control plane and drive its clock and agents manually. Where Ekiden
+//! differs on purpose, the test asserts Ekiden's behaviour and has a doc comment that starts with `Differs:`.
+//!
+//! `document` generates the list in `docs/behaviours.md` from these sources.
 
 mod document;
 mod tree;

@@ -1,4 +1,4 @@
-//! Members: who leads, who passes on, what each says of itself, and the events.
+//! Leadership, request forwarding, server info and events.
 
 mod events_integration_test {
     use crate::world::{World, app, plain};
@@ -14,7 +14,7 @@ mod events_integration_test {
         assert_eq!(told, ["deployment_info", "deployment_success", "deployment_info", "deployment_success"]);
     }
 
-    /// Better: plans have stand-ins for `original` and `target`, on which some clients insist, and never the root
+    /// Better: Plans contain placeholders for `original` and `target`, which some clients require, instead of the root
     /// group with all its apps.
     #[test]
     fn always_receive_only_small_events() {
@@ -40,7 +40,7 @@ mod forward_to_leader_integration_test {
     use serde_json::{Value, json};
     use std::net::{SocketAddr, TcpListener};
 
-    /// A stand-by, the leader that it knows of, and where that one is served.
+    /// A follower, its leader and the leader's address.
     struct Two {
         stand_by: World,
         leader: Fake,
@@ -65,7 +65,7 @@ mod forward_to_leader_integration_test {
         world.fake.set_leadership(Leadership { leading: false, leader_http: Some(leader.to_owned()), this_http });
     }
 
-    /// An address that nobody listens at.
+    /// Returns an address that nothing listens on.
     fn nobody() -> String {
         TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string()
     }
@@ -81,7 +81,7 @@ mod forward_to_leader_integration_test {
         assert!(!was_passed_on(&answer));
     }
 
-    /// Better: every member answers a ping by itself, so that each can be monitored, also while none leads.
+    /// Better: Every server responds to a ping itself, so you can monitor each one even without a leader.
     #[test]
     fn forward_ping() {
         let world = World::new();
@@ -91,10 +91,10 @@ mod forward_to_leader_integration_test {
         assert!(!was_passed_on(&answer));
         let two = two();
         let answer = two.stand_by.ask("GET /v2/leader", Value::Null);
-        assert!(was_passed_on(&answer), "everything else is passed on");
+        assert!(was_passed_on(&answer), "other requests are forwarded");
     }
 
-    /// Better: an unknown path is answered with 404; Marathon's 500 makes clients look for another member.
+    /// Better: An unknown path returns 404. Marathon's 500 makes clients fail over to another server.
     #[test]
     fn direct_404() {
         let answer = World::new().ask("GET /none", Value::Null);
@@ -110,7 +110,7 @@ mod forward_to_leader_integration_test {
         assert_eq!(answer.header("x-marathon-leader"), format!("http://{}", two.address));
     }
 
-    /// Better: what cannot be answered now is 503, says why, and when to ask again.
+    /// Better: A temporary failure returns 503 with the reason and a `Retry-After` header.
     #[test]
     fn direct_internal_server_error() {
         let world = World::new();
@@ -207,7 +207,7 @@ mod info_integration_test {
         assert_eq!(info["http_config"]["http_port"], 8080);
     }
 
-    /// Better: there is no ZooKeeper, so there are no credentials to show.
+    /// Better: Ekiden does not use ZooKeeper, so there are no credentials to show.
     #[test]
     fn v2_info_doesnt_include_the_zk_credentials() {
         let info = World::new().get("/v2/info");
@@ -218,7 +218,7 @@ mod info_integration_test {
 mod info_resource_test {
     use crate::world::World;
 
-    /// Better: there is no ZooKeeper, so there are no credentials to redact.
+    /// Better: Ekiden does not use ZooKeeper, so there are no credentials to redact.
     #[test]
     fn zk_credentials_are_redacted() {
         let config = World::new().get("/v2/info")["zookeeper_config"].clone();

@@ -1,4 +1,4 @@
-//! Where instances go: constraints.
+//! Placement constraints.
 
 mod constraints_test {
     use crate::world::{World, id, plain, with};
@@ -24,14 +24,14 @@ mod constraints_test {
         world
     }
 
-    /// A world with an app of so many instances under one constraint.
+    /// Returns a cluster with an app of `n` instances under one constraint.
     fn placed(nodes: Nodes<'_>, constraint: &Value, n: u32) -> World {
         let world = world(nodes);
         world.done("POST /v2/apps", with(plain("/a", n), json!({ "constraints": [constraint] })));
         world
     }
 
-    /// The values of a field on the nodes of the app's instances, sorted.
+    /// Returns the sorted values of `field` on the nodes of the app's instances.
     fn values(world: &World, field: &str) -> Vec<String> {
         let state = world.state();
         let value = |it: &cluster::NodeId| state.node(it).unwrap().field(field).unwrap_or("none").to_owned();
@@ -40,7 +40,7 @@ mod constraints_test {
         values
     }
 
-    /// The nodes that take one more instance.
+    /// Returns the nodes that can take another instance.
     fn takers(world: &World) -> Vec<String> {
         let state = world.state();
         let rules = Rules::of(&state, state.app(&id("/a")).unwrap(), state.moment());
@@ -63,7 +63,7 @@ mod constraints_test {
         world.done("PUT /v2/apps/a", json!({ "instances": 6 }));
         assert_eq!(values(&world, "rack"), ["1", "1", "1", "1", "1", "2"]);
         world.done("PUT /v2/apps/a", json!({ "instances": 3 }));
-        assert_eq!(values(&world, "rack"), ["1", "1", "2"], "only those of the full rack");
+        assert_eq!(values(&world, "rack"), ["1", "1", "2"], "only instances in the fuller rack are stopped");
     }
 
     #[test]
@@ -84,7 +84,7 @@ mod constraints_test {
         world.add_node("b1", &[("rack", "2")]);
         world.done("PUT /v2/apps/a", json!({ "instances": 4 }));
         world.done("PUT /v2/apps/a", json!({ "instances": 1 }));
-        assert_eq!(world.wanted("/a"), [oldest], "by age alone");
+        assert_eq!(world.wanted("/a"), [oldest], "selected by age only");
     }
 
     #[test]
@@ -99,7 +99,7 @@ mod constraints_test {
         assert_eq!(takers(&placed(RACKS, &json!(["jdk", "CLUSTER", "7"]), 0)), ["a1", "b1"]);
         let world = placed(RACKS, &json!(["rack", "CLUSTER"]), 4);
         let racks = values(&world, "rack");
-        assert!(racks.len() == 4 && racks.iter().all(|it| *it == racks[0]), "all where the first one is: {racks:?}");
+        assert!(racks.len() == 4 && racks.iter().all(|it| *it == racks[0]), "all share the first instance's rack: {racks:?}");
         assert_eq!(values(&placed(RACKS, &json!(["rack", "UNIQUE"]), 5), "rack"), ["1", "2", "3"]);
     }
 
@@ -153,8 +153,8 @@ mod constraints_test {
         assert_eq!((racks.len(), most), (5, Some(2)));
     }
 
-    /// Better: a rack that is new is always taken, so that instances are spread as evenly as they can be; Marathon
-    /// keeps to as many racks as the number says.
+    /// Better: A new rack is always used, so instances spread as evenly as possible. Marathon uses only the given
+    /// number of racks.
     #[test]
     fn reject_additional_racks_after_group_number_racks_are_placed() {
         let world = placed(&RACKS[..4], &json!(["rack", "GROUP_BY", "2"]), 2);
