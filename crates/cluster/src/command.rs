@@ -1,4 +1,4 @@
-//! What can be asked of the cluster: the content of the replicated log.
+//! Commands: the contents of the replicated log.
 
 use crate::event::Event;
 pub use crate::rejected::{Barred, Guard, Misnamed, Refusal, Rejected, SharedService};
@@ -12,68 +12,68 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// One entry of the log, as every member applies it.
+/// A log entry, applied by every server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
-    /// Its place in the log. Not part of the encoded entry: raft knows it.
+    /// The log index. Supplied by Raft and not encoded.
     #[serde(skip)]
     pub index: u64,
-    /// When the leader proposed it, by the members' wall clocks.
+    /// The wall-clock time at which the leader proposed it.
     pub time: Timestamp,
-    /// When the leader proposed it, in the cluster's own time. `apply` takes the later of this and the last entry's.
+    /// The cluster time at which the leader proposed it. `apply` uses the later of this and the previous entry's.
     #[serde(default)]
     pub moment: Moment,
-    /// Who asked.
+    /// The caller.
     pub principal: Principal,
-    /// What was asked.
+    /// The command.
     pub command: Command,
 }
 
-/// Who asked for a change.
+/// The originator of a command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Principal {
     /// The control plane itself: plans and liveness.
     Leader,
     /// A node's agent.
     Agent(NodeId),
-    /// A member of the control plane, for itself.
+    /// A server, acting on its own behalf.
     Member(u64),
     /// A user of the API.
     User {
-        /// Where the request came from.
+        /// The client's address.
         address: String,
-        /// Who it is; empty where nobody says so. A claim, where there is no token.
+        /// The user's name, or empty if unknown. Unverified without a token.
         #[serde(default, skip_serializing_if = "String::is_empty")]
         name: String,
-        /// By which token it is known, where there are any: the name is its then.
+        /// The hash of the user's token, if any. `name` is then the token's name.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         token: Option<Sum>,
     },
 }
 
 impl Principal {
-    /// A user's name has no more characters.
+    /// Maximum length of a user name.
     pub const NAME_CHARS_MAX: usize = 64;
 
-    /// A user who does not say who it is.
+    /// Creates an anonymous user.
     pub fn at(address: impl Into<String>) -> Self {
         Self::named(address, "")
     }
 
-    /// A user who says who it is, and has no token.
+    /// Creates a named user without a token.
     pub fn named(address: impl Into<String>, name: impl Into<String>) -> Self {
         Self::User { address: address.into(), name: name.into(), token: None }
     }
 
-    /// Whether a user may have this name: up to [`Self::NAME_CHARS_MAX`] characters that can be seen, and single spaces
-    /// between them.
+    /// Returns whether `text` is a valid user name: up to [`Self::NAME_CHARS_MAX`] printable characters, with single
+    /// spaces between words.
     pub fn is_name(text: &str) -> bool {
         let is_seen = |it: char| matches!(it, '"' | '\'' | '\\') || it.escape_debug().len() == 1;
         (1..=Self::NAME_CHARS_MAX).contains(&text.chars().count())
             && text.split(' ').all(|it| !it.is_empty() && it.chars().all(is_seen))
     }
 
-    /// Whom to name to people: a user's name, or the address where it has none.
+    /// Returns the name to display: the user's name, or else the address.
     pub fn who(&self) -> &str {
         match self {
             Self::Leader | Self::Member(_) => "ekiden",
@@ -83,7 +83,7 @@ impl Principal {
         }
     }
 
-    /// Who asked, as it is kept with what came of it.
+    /// Returns the caller in the form stored with a change.
     pub fn asker(&self) -> Asker {
         match self {
             Self::Leader | Self::Member(_) => Asker::default(),
@@ -93,56 +93,56 @@ impl Principal {
     }
 }
 
-/// A change of the cluster. The only way to change anything.
+/// A change to the cluster state. Nothing else modifies it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
-    /// Gives the cluster its name; the first leader's first entry. Ignored when it has one.
+    /// Sets the cluster ID. This is the first leader's first entry, and is ignored once an ID is set.
     Found {
         /// 48 random bits.
         cluster: ClusterId,
     },
-    /// Takes what the operator has set.
+    /// Sets the cluster settings.
     Configure {
-        /// All of it.
+        /// The complete settings.
         settings: Settings,
     },
     /// Creates or changes apps, in one deployment.
     PutApps {
-        /// Each app with the condition on what is there.
+        /// Each app with its precondition.
         apps: Vec<(AppSpec, Expect)>,
-        /// Take over from deployments that hold one of the apps.
+        /// Supersede deployments that lock any of the apps.
         force: bool,
     },
-    /// Sets how many instances apps shall have, in one deployment; all else of them stays as it is.
+    /// Sets the instance counts of apps in one deployment.
     ScaleApps {
-        /// Each app with its number.
+        /// Each app with its count.
         apps: Vec<Scaling>,
-        /// Take over from deployments that hold one of the apps.
+        /// Supersede deployments that lock any of the apps.
         force: bool,
     },
-    /// Replaces all instances of an app by new ones of the same content.
+    /// Replaces all instances of an app without changing its definition.
     RestartApp {
-        /// Which app.
+        /// The app.
         app: AppId,
-        /// Take over from a deployment that holds it.
+        /// Supersede a deployment that locks it.
         force: bool,
     },
     /// Deletes an app.
     RemoveApp {
-        /// Which app.
+        /// The app.
         app: AppId,
-        /// Take over from a deployment that holds it.
+        /// Supersede a deployment that locks it.
         force: bool,
     },
-    /// Gives an app the definition again that it had at one of its versions; it keeps its number of instances.
+    /// Restores an earlier definition of an app, keeping its instance count.
     RestoreApp {
-        /// Which app or pod.
+        /// The app or pod.
         app: AppId,
-        /// Which version.
+        /// The version to restore.
         version: Version,
-        /// Pin it there.
+        /// Pin the app to that version.
         pin: Option<LockTerms>,
-        /// Take over from a deployment that holds it.
+        /// Supersede a deployment that locks it.
         force: bool,
     },
     /// Restores earlier definitions of several apps in one deployment. Each keeps its number of instances.
@@ -151,105 +151,105 @@ pub enum Command {
         apps: Vec<(AppId, Version)>,
         /// Pin the apps to those versions.
         pin: Option<LockTerms>,
-        /// Take over from deployments that hold one of the apps.
+        /// Supersede deployments that lock any of the apps.
         force: bool,
     },
-    /// Creates or changes a group and what is in it, in one deployment.
+    /// Creates or changes a group and its contents in one deployment.
     PutGroup {
         /// Its new content.
         update: GroupUpdate,
-        /// There must be no such group.
+        /// Fail if the group exists.
         absent: bool,
-        /// Take over from deployments that hold one of its apps.
+        /// Supersede deployments that lock any of its apps.
         force: bool,
     },
     /// Multiplies the instances of every app in a group.
     ScaleGroup {
-        /// Which group.
+        /// The group.
         group: PathId,
-        /// By how much, parts per million; the product is rounded up.
+        /// The factor in parts per million. The product is rounded up.
         factor_ppm: u64,
-        /// Take over from deployments that hold one of its apps.
+        /// Supersede deployments that lock any of its apps.
         force: bool,
     },
-    /// Makes a group what it was at a version of the tree.
+    /// Restores a group to an earlier tree version.
     RestoreGroup {
-        /// Which group.
+        /// The group.
         group: PathId,
-        /// Which version.
+        /// The version to restore.
         version: Version,
-        /// Take over from deployments that hold one of its apps.
+        /// Supersede deployments that lock any of its apps.
         force: bool,
     },
-    /// Deletes a group and what is in it; the root group only becomes empty.
+    /// Deletes a group and its contents. The root group is only emptied.
     RemoveGroup {
-        /// Which group.
+        /// The group.
         group: PathId,
-        /// Take over from deployments that hold one of its apps.
+        /// Supersede deployments that lock any of its apps.
         force: bool,
     },
-    /// Ends a deployment by a new one that reverts its changes.
+    /// Replaces a deployment with one that reverts its changes.
     RollBack {
-        /// Which deployment.
+        /// The deployment.
         deployment: DeploymentId,
     },
-    /// Ends a deployment where it stands.
+    /// Cancels a deployment without rolling back.
     Cancel {
-        /// Which deployment.
+        /// The deployment.
         deployment: DeploymentId,
     },
-    /// Creates or changes apps for somebody who waits for the end, in one deployment.
+    /// Creates or changes apps in one deployment whose outcome the client waits for.
     Deploy {
-        /// All of it.
+        /// The request.
         order: Box<Order>,
     },
-    /// Makes a group an environment, or has one go on for longer, and creates or changes apps in it, in one deployment.
+    /// Creates or extends an environment, and creates or changes apps in it in one deployment.
     PutEnvironment {
-        /// The group. One that is there and is no environment is not taken over.
+        /// The environment's group. It must not be an existing ordinary group.
         path: PathId,
-        /// What is said of it.
+        /// The environment's options.
         terms: EnvironmentTerms,
-        /// The apps; perhaps none.
+        /// The apps to deploy, if any.
         order: Box<Order>,
     },
-    /// Keeps a release of a project.
+    /// Stores a release of a project.
     AddRelease {
         /// The project's group.
         project: PathId,
         /// The release.
         release: Box<Release>,
     },
-    /// Keeps what a comparison has shown of an app's build.
+    /// Stores a performance report for an app.
     AddPerfReport {
-        /// The app; it need not be there.
+        /// The app, which need not exist.
         app: PathId,
         /// The report.
         report: Box<PerfReport>,
     },
-    /// Ends an environment: nothing of it is left.
+    /// Deletes an environment and everything in it.
     EndEnvironment {
-        /// Which one.
+        /// The environment.
         path: PathId,
     },
-    /// Holds a deployment where it is.
+    /// Pauses a deployment.
     Pause {
-        /// Which deployment.
+        /// The deployment.
         deployment: DeploymentId,
     },
-    /// Lets a deployment that is paused go on.
+    /// Resumes a paused deployment.
     Continue {
-        /// Which deployment.
+        /// The deployment.
         deployment: DeploymentId,
     },
-    /// Kills instances. Without `scale`, others take their places.
+    /// Kills instances. Without `scale`, they are replaced.
     Kill {
-        /// Which ones; unknown and already stopping ones are passed over.
+        /// The instances. Unknown and already stopping ones are skipped.
         instances: Vec<InstanceId>,
-        /// Also lower the apps' wanted numbers by as many, in a deployment.
+        /// Also lower the apps' instance counts to match, in a deployment.
         scale: bool,
-        /// With `scale`: take over from deployments that hold one of the apps.
+        /// With `scale`, supersede deployments that lock any of the apps.
         force: bool,
-        /// Also destroy the volumes of resident ones.
+        /// Also destroy the volumes of resident instances.
         wipe: bool,
     },
     /// Removes or restores persistent volumes, or starts or cancels an import.
@@ -257,197 +257,197 @@ pub enum Command {
         /// The change.
         change: VolumeChange,
     },
-    /// Ends an app's launch delay.
+    /// Resets an app's launch backoff.
     ResetBackoff {
-        /// Which app.
+        /// The app.
         app: AppId,
     },
-    /// Locks an app, a pod, or a group and everything in it: others change nothing there. Extends the lock that who asks
-    /// has there.
+    /// Locks an app, pod or group against changes by other users, or extends the caller's existing lock.
     Lock {
-        /// What.
+        /// The path to lock.
         path: PathId,
-        /// Why, and for how long.
+        /// The reason and TTL.
         terms: LockTerms,
     },
-    /// Pins an app or a pod to the version that it has: its definition stays until it is unpinned.
+    /// Pins an app or pod to its current version, so that its definition cannot change.
     Pin {
-        /// Which one.
+        /// The app or pod.
         app: AppId,
-        /// Why, and for how long.
+        /// The reason and TTL.
         terms: LockTerms,
     },
-    /// Ends a lock or a pin.
+    /// Releases a lock or pin.
     Unlock {
-        /// Which one.
+        /// The lock or pin.
         lock: LockId,
-        /// Why it is ended although it is somebody else's; absent: only who has it ends it. A pin is nobody's.
+        /// The reason for breaking another user's lock. Without one, only the owner may release it. Pins have no owner.
         broken: Option<String>,
     },
-    /// A user runs a command inside of a container: nothing changes, and everybody can learn of it.
+    /// Records that a user ran a command in a container. Only emits an event.
     Enter {
-        /// Which instance.
+        /// The instance.
         instance: InstanceId,
-        /// The command line, as far as it is kept.
+        /// The command line, possibly truncated.
         command: String,
     },
-    /// Makes a token, or another one for who has one. The first one is its owner's who looks after all others.
+    /// Creates or replaces a token. The first token must be a cluster-wide admin token.
     AddToken {
-        /// What it is to be.
+        /// The token's properties.
         terms: TokenTerms,
     },
-    /// Ends whatever tokens somebody has, those of his logins too: he may do nothing any more.
+    /// Revokes all of a user's tokens, including login sessions.
     RevokeToken {
-        /// Whose.
+        /// The user's name.
         name: String,
     },
-    /// Ends the login by which this is asked for.
+    /// Ends the caller's login session.
     LogOut {
-        /// Also all others of the same person.
+        /// Also end the user's other sessions.
         everywhere: bool,
     },
-    /// Gives a secret a value, or another one.
+    /// Sets a secret's value.
     SetSecret {
-        /// Which secret.
+        /// The secret.
         path: PathId,
-        /// The value.
+        /// The encrypted value.
         sealed: Sealed,
-        /// Give it to the apps that have the secret at once, by new instances; they have the one from before otherwise, until
-        /// they are deployed or restarted.
+        /// Restart the apps that use the secret. Otherwise they keep the old value until their next deployment or
+        /// restart.
         restart: bool,
-        /// With `restart`: take over from deployments that hold one of them.
+        /// With `restart`, supersede deployments that lock any of those apps.
         force: bool,
     },
-    /// Forgets a secret that no app has, with all its values.
+    /// Deletes an unused secret and all its values.
     RemoveSecret {
-        /// Which one.
+        /// The secret.
         path: PathId,
     },
-    /// Says what apps of a group may ask for, and how much they may take together.
+    /// Sets the rules and quotas for the apps under a path.
     SetRunPolicy {
-        /// Which group, with all in it; or an app, or a pod.
+        /// The group, app or pod.
         path: PathId,
-        /// What they may; absent: whatever the groups around it allow.
+        /// The policy. `None` removes it, leaving those of enclosing groups.
         policy: Option<Box<RunPolicy>>,
     },
-    /// Has members compare the states that they have right after this entry.
+    /// Asks all servers to checksum their state as of this entry.
     Compare {},
-    /// A member says what its state was.
+    /// Reports a server's state checksum.
     Compared {
-        /// Which member.
+        /// The server.
         member: u64,
-        /// After which entry.
+        /// The index of the `Compare` entry.
         index: u64,
-        /// The beginning of the SHA-256 of the state as a snapshot has it.
+        /// A prefix of the SHA-256 of the state's snapshot encoding.
         sum: Sum,
     },
-    /// A member says which formats its program reads.
+    /// Reports the newest format version that a server's binary can read.
     Announce {
-        /// Which member.
+        /// The server.
         member: u64,
-        /// The level, with all before it.
+        /// The format version. Earlier ones are implied.
         level: u32,
     },
-    /// A number is given to somebody who is to be a member.
+    /// Reserves an ID for a joining server.
     InviteMember {
-        /// The number: the next one that nobody had.
+        /// The next unused ID.
         member: u64,
     },
-    /// Members come, or are reached elsewhere. The first that lead say so of all that they began with.
+    /// Adds servers or updates their addresses. The first leader records all initial servers this way.
     AddMembers {
-        /// Each with its id.
+        /// The servers by ID.
         members: BTreeMap<u64, Member>,
     },
-    /// A member goes for good.
+    /// Removes a server permanently.
     RemoveMember {
-        /// Which one.
+        /// The server.
         member: u64,
     },
-    /// An agent that is there gets a certificate anew, by an invitation: those from before count no more.
+    /// Revokes an agent's earlier certificates when it rejoins with a join token.
     Revoke {
-        /// Its identity.
+        /// The agent's identity.
         agent: u64,
     },
-    /// All members read the formats of this level: they may be written from now on.
+    /// Enables a format version that all servers can read.
     Raise {
-        /// The level.
+        /// The format version.
         level: u32,
     },
-    /// An agent introduced its node; also brings a lost node back.
+    /// Registers a node, or returns a lost one to service.
     Register {
         /// The node.
         node: NodeDescription,
     },
-    /// A node's agent was not heard of for too long.
+    /// Marks a node as lost after its heartbeat timed out.
     Lose {
         /// The node.
         node: NodeId,
     },
-    /// The breaker counts these lost nodes among the silent ones, however long ago they were lost: the next leader is to do so too.
+    /// Records the lost nodes that the node-loss circuit breaker still counts as unresponsive, so that the next leader
+    /// does too.
     Hold {
-        /// The nodes; none when that is over.
+        /// The nodes. Empty clears the record.
         lost: BTreeSet<NodeId>,
     },
-    /// A node's agent says whether new instances would start, and would be found.
+    /// Reports whether new instances on a node can start and be registered.
     Degrade {
         /// The node.
         node: NodeId,
-        /// Why they would not start; absent when all is well again.
+        /// Why they cannot start. `None` when the node has recovered.
         reason: Option<String>,
-        /// Why they would not be found, as [`crate::Node::mute`] has it.
+        /// Why they cannot be registered. See [`crate::Node::mute`].
         #[serde(default, skip_serializing_if = "Option::is_none")]
         mute: Option<String>,
-        /// How wrong its machine's clock is, as [`crate::Node::clock`] has it.
+        /// The node's clock skew. See [`crate::Node::clock`].
         #[serde(default, skip_serializing_if = "Option::is_none")]
         clock: Option<String>,
     },
-    /// Closes a node for new instances, and may have the others move away; or opens it.
+    /// Cordons, drains or uncordons a node.
     Cordon {
         /// The node.
         node: NodeId,
-        /// What is said of it; absent: it is open again.
+        /// The cordon's options. `None` uncordons the node.
         terms: Option<CordonTerms>,
     },
-    /// Has instances move to nodes that are better for them, where their successors serve first. Who was told so before, and
-    /// is none of these, stays: with none of them nothing moves any more.
+    /// Moves instances to better nodes, starting their replacements first. This replaces any earlier request, so an
+    /// empty list cancels all moves.
     Move {
-        /// Which ones; those that cannot are passed over.
+        /// The instances. Those that cannot move are skipped.
         instances: Vec<InstanceId>,
     },
-    /// Forgets a lost node and all that was on it.
+    /// Removes a lost node and everything on it.
     RemoveNode {
         /// The node.
         node: NodeId,
     },
-    /// The containers on a node's engine that its agent has no assignment for: all of them.
+    /// Reports the full list of unassigned containers on a node.
     FindStrangers {
         /// The agent's node.
         node: NodeId,
         /// The containers.
         strangers: Vec<Stranger>,
     },
-    /// Ends and removes containers that no assignment covers.
+    /// Stops and removes orphaned containers.
     RemoveOrphans {
-        /// Whose containers.
+        /// The orphans' instance IDs.
         instances: Vec<InstanceId>,
     },
-    /// Makes containers that no assignment covers instances of their app again, as they run.
+    /// Adopts running orphans as instances of their app.
     AdoptOrphans {
-        /// The app, which may be gone.
+        /// The app, which may no longer exist.
         app: AppId,
-        /// The containers, by what they run.
+        /// The orphans, grouped by run spec.
         adoptions: Vec<Adoption>,
     },
-    /// What an agent saw of its instances.
+    /// Reports an agent's observations of its instances.
     Report {
         /// The agent's node.
         node: NodeId,
-        /// What it saw; each replaces what was known.
+        /// The observations. Each replaces the previous one.
         observations: Vec<Observation>,
-        /// Reservations whose volumes it has destroyed, as it was told to.
+        /// Reservations whose volumes it destroyed as requested.
         destroyed: Vec<InstanceId>,
     },
-    /// The next steps of the leader's plan; each is checked again and taken or passed over.
+    /// Executes steps of the leader's plan. Each is rechecked and skipped if no longer valid.
     Execute {
         /// The steps, in order.
         steps: Vec<Step>,
@@ -455,7 +455,7 @@ pub enum Command {
 }
 
 impl Command {
-    /// Whether users may ask for it; the rest is for leaders and agents to ask.
+    /// Returns whether users may submit this command. The others are for servers and agents.
     pub const fn is_a_users(&self) -> bool {
         match self {
             Self::PutApps { .. }
@@ -516,140 +516,140 @@ impl Command {
     }
 }
 
-/// A condition on what is there when an app is put.
+/// A precondition for changing an app.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Expect {
-    /// None: create or change.
+    /// No precondition: create or update.
     Any,
-    /// There must be no such app.
+    /// The app must not exist.
     Absent,
-    /// The app's wanted version must be this one: nothing changed since it was read.
+    /// The app's desired version must still be this one.
     Version(Version),
 }
 
-/// A change of apps by somebody who asks once, and wants to know how it ends.
+/// An idempotent request to deploy apps, whose outcome the client waits for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Order {
-    /// Each app with the condition on what is there.
+    /// Each app with its precondition.
     pub apps: Vec<(AppSpec, Expect)>,
-    /// Take over from deployments that hold one of the apps.
+    /// Supersede deployments that lock any of the apps.
     pub force: bool,
-    /// By what it is known when it comes again: it is carried out once.
+    /// The idempotency key.
     pub once: Option<Once>,
-    /// How it is to be carried out.
+    /// The deployment's options.
     pub terms: Terms,
 }
 
-/// How a deployment is to be carried out, and where it comes from.
+/// A deployment's options and provenance.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Terms {
-    /// How long it may go without progress, milliseconds; 0: for ever. Absent: as its apps and the operator say.
+    /// The progress deadline in milliseconds, or 0 for none. Defaults to the app labels and cluster settings.
     #[serde(default)]
     pub deadline_ms: Option<u64>,
-    /// Whether it is rolled back when it has failed. Absent: as its apps and the operator say.
+    /// Whether to roll back on failure. Defaults to the app labels and cluster settings.
     #[serde(default)]
     pub rolls_back: Option<bool>,
-    /// What it was made of; who asked is said by the entry.
+    /// The source of the change. The caller is taken from the log entry.
     #[serde(default)]
     pub provenance: Provenance,
 }
 
-/// Containers of one app that run the same, and that no assignment covers.
+/// Orphans of one app that share a run spec.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Adoption {
-    /// The newest of the app's versions that their agents were told of.
+    /// The newest app version in their last assignments.
     pub version: Version,
-    /// What they run, and by which policy.
+    /// Their run spec and policy.
     pub spec: AppSpec,
     /// The containers.
     pub orphans: Vec<Adopted>,
 }
 
-/// A container that is to be an instance again.
+/// An orphan to adopt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Adopted {
-    /// The node whose agent remembers it.
+    /// The node whose agent has its last assignment.
     pub node: NodeId,
-    /// Its host ports, in the order of the app's ports that want one.
+    /// Its host ports, in the order of the app's ports that need one.
     pub ports: Vec<u16>,
-    /// The reservation whose volumes it has, where it is resident.
+    /// The reservation that holds its volumes, for resident apps.
     pub reservation: Option<InstanceId>,
-    /// Which instance it is, and how its agent sees it.
+    /// The agent's observation of it.
     pub seen: Observation,
 }
 
-/// How many instances an app shall have.
+/// A new instance count for an app.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scaling {
-    /// Which app.
+    /// The app.
     pub app: AppId,
-    /// So many.
+    /// The desired count.
     pub instances: u32,
-    /// The condition on what is there.
+    /// The precondition.
     pub expect: Expect,
 }
 
 /// One step of a plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
-    /// Place a new instance of the app's wanted version.
+    /// Launch an instance of the app's desired version.
     Launch {
-        /// Which app.
+        /// The app.
         app: AppId,
-        /// The app's wanted version that was planned with: another by now makes the step void.
+        /// The desired version at planning time. The step is skipped if it has changed.
         version: Version,
-        /// Where.
+        /// The node.
         node: NodeId,
-        /// The host ports, one for each of the app's ports that wants one.
+        /// A host port for each of the app's ports that needs one.
         ports: Vec<u16>,
-        /// The reservation to take, where the app is resident and has one free.
+        /// A free reservation to reuse, for resident apps.
         reservation: Option<InstanceId>,
     },
-    /// End an instance and remove its container.
+    /// Stop an instance and remove its container.
     Stop {
-        /// Which one.
+        /// The instance.
         instance: InstanceId,
-        /// Why.
+        /// The reason.
         reason: StopReason,
     },
-    /// Judge a running instance by the health checks of the app's wanted version from now on.
+    /// Switch a running instance to the desired version's health checks.
     Follow {
-        /// Which one.
+        /// The instance.
         instance: InstanceId,
-        /// The app's wanted version that was planned with: another by now makes the step void.
+        /// The desired version at planning time. The step is skipped if it has changed.
         version: Version,
     },
-    /// One app of a deployment is as wanted.
+    /// Mark one app of a deployment as complete.
     Settle {
-        /// Which deployment.
+        /// The deployment.
         deployment: DeploymentId,
-        /// Which app of it.
+        /// The app.
         app: AppId,
     },
-    /// A deployment came closer to its end.
+    /// Record a deployment's progress.
     Progress {
-        /// Which deployment.
+        /// The deployment.
         deployment: DeploymentId,
-        /// By which of its apps.
+        /// The app that made progress.
         app: AppId,
-        /// How close that one is now.
+        /// The app's progress.
         closeness: Closeness,
     },
-    /// A deployment made no progress until its deadline.
+    /// Fail a deployment that exceeded its progress deadline.
     Expire {
-        /// Which deployment.
+        /// The deployment.
         deployment: DeploymentId,
-        /// What it waits for, for people.
+        /// A description of what it was waiting for.
         reason: String,
     },
-    /// A lock's time is over.
+    /// Release an expired lock.
     Unlock {
-        /// Which one.
+        /// The lock.
         lock: LockId,
     },
-    /// An environment's time has come: to end, to have that announced, or to sleep.
+    /// Expire, announce the expiry of, or suspend an environment.
     EndEnvironment {
-        /// Which one.
+        /// The environment.
         path: PathId,
     },
     /// A retained volume has expired.
@@ -657,45 +657,45 @@ pub enum Step {
         /// The volume.
         volume: InstanceId,
     },
-    /// A node was closed for a time that is over.
+    /// Lift an expired cordon.
     Uncordon {
-        /// Which one.
+        /// The node.
         node: NodeId,
     },
-    /// It is time for a run of a job.
+    /// Start a scheduled run of a job.
     Tick {
-        /// Which one.
+        /// The job.
         app: AppId,
-        /// The time of its schedule.
+        /// The scheduled time.
         at: Timestamp,
     },
-    /// No node is much better for an instance that was told to move: it stays where it is.
+    /// Cancel an instance's move, because no node is significantly better.
     Stay {
-        /// Which one.
+        /// The instance.
         instance: InstanceId,
     },
-    /// No node takes an instance that an app misses.
+    /// Record that no node can accept a missing instance.
     Decline {
-        /// Which app.
+        /// The app.
         app: AppId,
-        /// The app's wanted version that was planned with: another by now makes the step void.
+        /// The desired version at planning time. The step is skipped if it has changed.
         version: Version,
-        /// Why not, for people.
+        /// Why placement failed.
         reason: String,
     },
 }
 
 impl Step {
-    /// What the names of fields, the numbers and the ids of a step take in the log, at most.
+    /// Maximum encoded size of a step's field names, numbers and IDs.
     pub(crate) const FRAME_BYTES: usize = 160;
 
-    /// What the end of an instance takes, at most.
+    /// Maximum encoded size of a stop step.
     pub(crate) const STOP_BYTES: usize = 96;
 
-    /// What a host port takes.
+    /// Encoded size of a host port.
     pub(crate) const PORT_BYTES: usize = 3;
 
-    /// So many bytes it has at most in the log.
+    /// Returns an upper bound on the step's encoded size.
     pub fn bytes_max(&self) -> usize {
         let texts = match self {
             Self::Launch { app, node, ports, .. } => {
@@ -713,26 +713,26 @@ impl Step {
     }
 }
 
-/// What an accepted entry did.
+/// The result of an accepted entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Applied {
     /// The entry's index.
     pub index: u64,
     /// The version of what was put, removed or restarted.
     pub version: Option<Version>,
-    /// The deployment that carries the change out.
+    /// The deployment that applies the change.
     pub deployment: Option<DeploymentId>,
-    /// It was carried out before: this is the answer to the first request of its name.
+    /// The request is a duplicate, and this is the original's result.
     pub repeated: bool,
-    /// The instances that a kill took.
+    /// The instances that were killed.
     pub killed: Vec<InstanceId>,
-    /// The lock or the pin that was taken.
+    /// The lock or pin that was acquired.
     pub lock: Option<Arc<Lock>>,
-    /// Apps that came to a name in Consul that another app has as well.
+    /// Apps that now share a Consul service name with another app.
     pub shared_services: Vec<SharedService>,
     /// Apps whose new instances do not get the data that the user may expect.
     pub volume_notices: Vec<(AppId, VolumeNotice)>,
-    /// What happened, in order.
+    /// The events, in order.
     pub events: Vec<Event>,
 }
 
@@ -755,7 +755,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_is_what_people_can_read() {
+    fn user_names_must_be_printable() {
         for name in ["anna", "Jörg Müller", "github-actions[bot]", "o'neil@example.com", "山田", &"x".repeat(64)] {
             assert!(Principal::is_name(name), "{name:?}");
         }

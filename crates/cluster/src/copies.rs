@@ -1,7 +1,7 @@
-//! What an environment has of its base: copies of apps that are in nobody's way.
+//! Copies apps from a base into an environment, isolated from the originals.
 //!
-//! A copy runs beside its original, perhaps on the same node, and is found under another name. It gets none of the traffic
-//! that is for the original, and none of its data.
+//! A copy may run on the same node as its original, under a different service name. It receives none of the original's
+//! traffic and shares none of its data.
 
 mod databases;
 mod hostnames;
@@ -17,52 +17,53 @@ use model::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How the names of labels begin, in lower case, by which load balancers learn what to send to an app.
+/// Lowercase prefixes of the labels that configure load balancer routes.
 const ROUTES: [&str; 3] = ["haproxy_", "traefik.", "urlprefix-"];
 
-/// Where there is no original of a name, so many are told that there are.
+/// Number of existing app names listed when an app is not found.
 const NAMES_TOLD: usize = 10;
 
-/// In what a copy is to differ from its original.
+/// Overrides for a copied app.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CopyWish {
-    /// Another image.
+    /// A different image.
     pub image: Option<String>,
-    /// How many instances; as many as the copy has, and one of a new one, where nobody says it.
+    /// The instance count. Defaults to the existing copy's count, or 1 for a new copy.
     pub instances: Option<u32>,
-    /// Further variables, or others.
+    /// Environment variables to add or override.
     pub env: BTreeMap<String, String>,
-    /// With which data its volumes begin.
+    /// The snapshot that initializes its volumes.
     pub data: Option<SnapshotName>,
 }
 
 /// What a preview does with the release commands of the apps that it copies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ReleaseMode {
-    /// Run them, and refuse a copy whose command could migrate a database of the base.
+    /// Run them, but reject a copy whose command could migrate a database of the base.
     #[default]
     OwnDatabaseOnly,
     /// Run them, even against a database of the base.
     AllowBase,
-    /// Leave them out.
+    /// Skip them.
     Skip,
 }
 
 /// An app that cannot be copied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Uncopied {
-    /// Its place in the environment.
+    /// Its path relative to the environment.
     pub app: AppId,
-    /// Why, and what to do.
+    /// The problem and the fix.
     pub why: String,
 }
 
-/// Copies apps of a base into an environment: those that are wished for, by their place there, or all of them.
+/// Copies the requested apps, or with `full` all apps, from a base into an environment.
 ///
-/// The result also has the environment's other apps that must be redeployed to find the new copies.
+/// The result also includes the environment's other apps that must be redeployed to find the new copies.
 ///
 /// # Errors
-/// All that cannot be copied.
+///
+/// Returns every app that cannot be copied.
 pub fn copies(
     state: &State,
     base: &PathId,
@@ -100,7 +101,7 @@ pub fn copies(
         } else {
             let names = originals().filter_map(|it| place(&it.id)).take(NAMES_TOLD);
             let names: Vec<String> = names.map(|it| it.joined("/")).collect();
-            Err(vec![format!("is no app of the base '{base}', which has {}", names.join(", "))])
+            Err(vec![format!("is not an app of the base '{base}', which has {}", names.join(", "))])
         };
         match copy {
             Ok(copy) => copies.push(copy),
@@ -111,7 +112,7 @@ pub fn copies(
         return Err(wrong);
     }
     let others = state.apps_in(path).filter(|it| !it.removing && copies.iter().all(|copy| copy.id != it.id));
-    // Running a job again is not part of this, and release jobs follow their apps.
+    // Do not rerun jobs for this. Release jobs follow their apps.
     let others = others.filter(|it| !it.current.spec.is_unscheduled_job());
     let isolated = others.filter_map(|it| {
         let mut spec = it.current.spec.clone();
@@ -123,17 +124,17 @@ pub fn copies(
     Ok(copies)
 }
 
-/// What names something of an environment, where the path does not do it.
+/// Returns the suffix that makes names unique to an environment.
 fn suffix(environment: &PathId) -> String {
     environment.segments().rev().collect::<Vec<_>>().join("-")
 }
 
-/// An environment that is filled.
+/// The context for copying apps into an environment.
 struct Copying<'a> {
     state: &'a State,
     base: &'a PathId,
     path: &'a PathId,
-    /// What is in it in the end.
+    /// The environment's apps after the copy.
     there: BTreeSet<AppId>,
     release: ReleaseMode,
     databases: Vec<Database<'a>>,
@@ -143,24 +144,24 @@ struct Copying<'a> {
 impl Copying<'_> {
     fn copy(&self, original: &AppSpec, wish: &CopyWish) -> Result<AppSpec, Vec<String>> {
         let Some(id) = moved(&PathId::from(&original.id), self.base, self.path) else {
-            return Err(vec![format!("would have too long a path in '{}'", self.path)]);
+            return Err(vec![format!("would exceed the path length limit in '{}'", self.path)]);
         };
         let mut copy = AppSpec { id: id.as_app(), ..original.clone() };
-        // One that sleeps wakes when it is changed.
+        // Changing a suspended app resumes it.
         let slept_with = self.state.environment(self.path).and_then(|it| it.rest.awake.get(&copy.id).copied());
         let now = self.state.live_app(&copy.id).map(|it| it.current.spec.instances).filter(|it| *it > 0).or(slept_with);
         copy.instances =
             wish.instances.or(now).unwrap_or(if *wish == CopyWish::default() { original.instances.min(1) } else { 1 });
         let mut wrong = self.separate_volumes(&mut copy.run);
         if copy.run.parameters.iter().any(|(name, _)| name == "publish") {
-            wrong.push("takes a port of its node by Docker's option 'publish': give it a port mapping".to_owned());
+            wrong.push("binds a host port with the Docker parameter 'publish': use a port mapping instead".to_owned());
         }
         if let Some(image) = &wish.image {
             let run = &mut *copy.run;
             match run.pod.as_mut().map(|it| &mut it.containers[..]) {
                 None => run.image.clone_from(image),
                 Some([one]) => one.image.clone_from(image),
-                Some(_) => wrong.push("is a pod of several containers, and nobody knows whose the image is".to_owned()),
+                Some(_) => wrong.push("is a pod with several containers, so the image override is ambiguous".to_owned()),
             }
         }
         wrong.extend(self.copy_release_command(original, wish, &mut copy));
@@ -190,7 +191,8 @@ impl Copying<'_> {
         Ok(copy)
     }
 
-    /// What a copy waits for in place of what its original waits for: the environment's own app. That of the base is there.
+    /// Maps a dependency to the environment's copy. Dependencies on uncopied apps of the base are dropped, since those
+    /// already run.
     fn dependency(&self, original: &PathId) -> Option<PathId> {
         match moved(original, self.base, self.path) {
             None => Some(original.clone()),
@@ -231,7 +233,7 @@ impl Copying<'_> {
         ))
     }
 
-    /// Whoever asks for the original finds the original, and load balancers send nothing to the copy.
+    /// Gives the copy its own service names and removes its load balancer routes.
     fn rename(&self, copy: &mut AppSpec) {
         let is_route = |name: &str| {
             let name = name.to_ascii_lowercase();
@@ -258,11 +260,11 @@ impl Copying<'_> {
         }
     }
 
-    /// Gives a copy data of its own, or says why there can be none.
+    /// Gives the copy its own volumes. Returns an error for each that cannot be separated.
     fn separate_volumes(&self, run: &mut RunSpec) -> Vec<String> {
         let shared = |path: &str| {
             format!(
-                "writes to '{path}' of its node, as the original does: make it read-only there, or leave the app out"
+                "would write to the same host path '{path}' as the original: mount it read-only, or leave the app out"
             )
         };
         let mut wrong = Vec::new();
@@ -285,7 +287,7 @@ impl Copying<'_> {
     }
 }
 
-/// Takes no port that the original has.
+/// Changes the copy's ports so that none conflicts with the original.
 fn free_ports(copy: &mut AppSpec) {
     let is_host = copy.run.network == Network::Host;
     let fixed: Vec<WantedHostPort> = copy.run.ports.iter().map(|it| it.host_port).collect();
@@ -296,10 +298,10 @@ fn free_ports(copy: &mut AppSpec) {
         }
     }
     if copy.run.ports.iter().any(|it| it.host_port == WantedHostPort::AS_SERVICE) {
-        // Where there is one node its port is free only when the one before has gone, and nobody relies on a copy.
+        // On a single node the port is free only after the old instance stops. Downtime is acceptable for a copy.
         copy.policy.upgrade = UpgradeStrategy { min_health_ppm: 0, max_over_ppm: 0 };
     }
-    // On the node's own network the number is the host port's.
+    // On the host network, a check's port number refers to the host port.
     for check in copy.policy.health_checks.iter_mut().filter(|_| is_host) {
         if let HealthKind::Http { port, .. } | HealthKind::Tcp { port } = &mut check.kind
             && let CheckPort::Number(number) = *port

@@ -1,4 +1,4 @@
-//! What happened: the only way to learn of a change.
+//! Events, the only notification of state changes.
 
 use model::{
     AppId, AppVersion, Deployment, Environment, Health, Instance, Lock, LockEnd, Member, Node, NodeId, PathId,
@@ -6,19 +6,19 @@ use model::{
 };
 use std::sync::Arc;
 
-/// A change of the cluster that took place. Order within an entry is the order in which it happened.
+/// A change to the cluster. The events of an entry are in chronological order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// An app was created or has a new wanted version.
+    /// An app was created or has a new desired version.
     AppPut {
         /// The version.
         version: Arc<AppVersion>,
-        /// Whether it is new.
+        /// Whether the app is new.
         created: bool,
     },
-    /// An app's last instance ended after its deletion.
+    /// A deleted app's last instance stopped.
     AppRemoved {
-        /// Which app.
+        /// The app.
         app: AppId,
     },
     /// A deployment began.
@@ -26,43 +26,43 @@ pub enum Event {
         /// The deployment.
         deployment: Arc<Deployment>,
     },
-    /// A deployment goes on to its next step.
+    /// A deployment advanced to its next step.
     DeploymentStepped {
-        /// The deployment, as it is now.
+        /// The updated deployment.
         deployment: Arc<Deployment>,
     },
-    /// A deployment does nothing from now on.
+    /// A deployment was paused.
     DeploymentPaused {
-        /// The deployment, as it is now.
+        /// The updated deployment.
         deployment: Arc<Deployment>,
     },
-    /// A deployment that was paused goes on.
+    /// A deployment was resumed.
     DeploymentContinued {
-        /// The deployment, as it is now.
+        /// The updated deployment.
         deployment: Arc<Deployment>,
     },
-    /// One app of a deployment is as wanted.
+    /// One app of a deployment reached its desired state.
     DeploymentSettled {
-        /// The deployment, as it is now.
+        /// The updated deployment.
         deployment: Arc<Deployment>,
         /// The app.
         app: AppId,
     },
-    /// A deployment ended; its outcome says how.
+    /// A deployment ended and has an outcome.
     DeploymentEnded {
         /// The deployment.
         deployment: Arc<Deployment>,
     },
-    /// A group was made, changed or removed.
+    /// A group was created, changed or removed.
     GroupChanged {
-        /// Which group.
+        /// The group.
         group: PathId,
-        /// The version of the tree from which on it is so.
+        /// The tree version of the change.
         version: Version,
     },
     /// A reservation has a new role, is to be destroyed, or was destroyed.
     ReservationChanged {
-        /// The reservation, as it is now or was last.
+        /// The reservation's latest state.
         reservation: Arc<Reservation>,
     },
     /// An instance was placed.
@@ -70,168 +70,166 @@ pub enum Event {
         /// The instance.
         instance: Arc<Instance>,
     },
-    /// An instance shall end.
+    /// An instance was told to stop.
     InstanceStopping {
         /// The instance.
         instance: Arc<Instance>,
     },
     /// An instance's condition changed.
     InstanceChanged {
-        /// The instance, as it is now.
+        /// The updated instance.
         instance: Arc<Instance>,
     },
     /// An instance's health changed.
     HealthChanged {
-        /// The instance, as it is now.
+        /// The updated instance.
         instance: Arc<Instance>,
-        /// What was known before.
+        /// The previous health.
         before: Health,
     },
-    /// An instance came closer to taking an old one's place: it said for the first time that it is ready, or has passed
-    /// the health checks that its version asks now.
+    /// An instance passed its readiness check for the first time, or passed its new health checks.
     InstanceReady {
-        /// The instance, as it is now.
+        /// The updated instance.
         instance: Arc<Instance>,
     },
-    /// An instance's agent is to know something else of it: whose health checks it follows, or that its end has no time; or
-    /// somebody wants it to move, or it is to stay after all.
+    /// An instance's health checks, grace period or move request changed.
     InstanceTold {
-        /// The instance, as it is now.
+        /// The updated instance.
         instance: Arc<Instance>,
     },
-    /// A user has run a command inside of an instance.
+    /// A user ran a command in an instance.
     InstanceEntered {
         /// The instance.
         instance: Arc<Instance>,
         /// The command line.
         command: String,
     },
-    /// An instance's container is gone, and what it held is free.
+    /// An instance's container is gone and its resources are free.
     InstanceRemoved {
-        /// The instance, as it was last.
+        /// The instance's last state.
         instance: Arc<Instance>,
     },
-    /// No node takes an instance that an app misses.
+    /// No node can accept a missing instance of an app.
     PlacementFailed {
-        /// Which app.
+        /// The app.
         app: AppId,
-        /// Why not, for people.
+        /// Why placement failed.
         reason: String,
     },
-    /// An app's launch delay ended or was reset.
+    /// An app's launch backoff expired or was reset.
     BackoffReset {
-        /// Which app.
+        /// The app.
         app: AppId,
     },
-    /// A run of a job began, ended, or was left out.
+    /// A job run started, finished or was skipped.
     RunChanged {
         /// The job.
         app: AppId,
-        /// The run, as it is now.
+        /// The updated run.
         run: Arc<Run>,
     },
-    /// Somebody has locked or pinned something, or holds it for longer.
+    /// A lock or pin was acquired or extended.
     LockTaken {
-        /// The lock, as it is now.
+        /// The updated lock.
         lock: Arc<Lock>,
     },
-    /// A lock or a pin holds nothing any more.
+    /// A lock or pin ended.
     LockEnded {
-        /// The lock, as it was last.
+        /// The lock's last state.
         lock: Arc<Lock>,
-        /// How it came to that.
+        /// How it ended.
         how: LockEnd,
     },
-    /// A member belongs to the control plane, or is reached elsewhere.
+    /// A server joined the control plane or changed its address.
     MemberAdded {
-        /// Its number.
+        /// Its ID.
         id: u64,
-        /// Where it is reached.
+        /// Its addresses.
         member: Member,
     },
-    /// A member does not belong to the control plane any more.
+    /// A server left the control plane.
     MemberRemoved {
-        /// Its number.
+        /// Its ID.
         id: u64,
     },
-    /// Somebody has a token, or another one.
+    /// A token was created or replaced.
     TokenAdded {
         /// The token.
         token: Arc<Token>,
     },
-    /// Somebody has no token any more.
+    /// A token was revoked.
     TokenRevoked {
-        /// The token, as it was.
+        /// The revoked token.
         token: Arc<Token>,
     },
-    /// A secret has a value, or another one.
+    /// A secret was created or updated.
     SecretSet {
-        /// Which secret.
+        /// The secret.
         path: PathId,
         /// The value's version.
         version: Version,
-        /// Whether it is new.
+        /// Whether the secret is new.
         created: bool,
     },
-    /// There is no such secret any more.
+    /// A secret was removed.
     SecretRemoved {
-        /// Which one.
+        /// The secret.
         path: PathId,
     },
-    /// What apps of a group may ask for has changed.
+    /// A run policy was set or removed.
     RunPolicyChanged {
-        /// Which group.
+        /// The policy's path.
         path: PathId,
-        /// Whether there is a policy for it now.
+        /// Whether a policy exists there now.
         there: bool,
     },
-    /// There is another release.
+    /// A release was added.
     ReleaseAdded {
         /// The project's group.
         project: PathId,
         /// The release.
         release: Arc<Release>,
     },
-    /// It is known what a comparison has shown of an app's build.
+    /// A performance report was added.
     PerfReportAdded {
         /// The app.
         app: PathId,
         /// The report.
         report: Arc<PerfReport>,
     },
-    /// An environment is there, or goes on for longer.
+    /// An environment was created or extended.
     EnvironmentPut {
-        /// The environment, as it is now.
+        /// The updated environment.
         environment: Arc<Environment>,
     },
-    /// An environment ends soon, unless somebody says that it goes on.
+    /// An environment will expire soon unless it is extended.
     EnvironmentEnding {
         /// The environment.
         environment: Arc<Environment>,
     },
-    /// An environment is over, and nothing of it is left.
+    /// An environment and its contents were removed.
     EnvironmentEnded {
-        /// The environment, as it was last.
+        /// The environment's last state.
         environment: Arc<Environment>,
     },
-    /// A node came, came back, was lost, degraded or restored.
+    /// A node registered, reconnected, was lost, became degraded or recovered.
     NodeChanged {
-        /// The node, as it is now.
+        /// The updated node.
         node: Arc<Node>,
     },
-    /// A node is trusted less with new instances, or again, for what started there and what did not.
+    /// A node's trust level changed because instances failed or succeeded to start there.
     NodeJudged {
-        /// The node, as it is now.
+        /// The updated node.
         node: Arc<Node>,
     },
-    /// Containers that no assignment covers were found on a node, are to be removed, or are gone.
+    /// Orphans on a node were found, marked for removal or removed.
     OrphansChanged {
-        /// Which node.
+        /// The node.
         node: NodeId,
     },
-    /// There is no node of this name any more: it was forgotten, or has another name.
+    /// A node was removed or renamed.
     NodeRemoved {
-        /// Which node.
+        /// The node's former name.
         node: NodeId,
     },
 }

@@ -1,35 +1,34 @@
-//! How long changes take until customers have them, and where that time goes: read from the deployments and releases that
-//! are remembered.
+//! Release statistics: lead time and its breakdown, computed from retained deployments and releases.
 
 use crate::state::State;
 use model::{AppId, Deployment, DeploymentId, Outcome, PathId, Release, Timestamp};
 use std::collections::BTreeMap;
 
-/// A part of the way from a commit to customers.
+/// A stage between a commit and its rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stage {
     /// From the commit to its release.
     Build,
-    /// Until somebody wanted it there.
+    /// From the release to the deploy request.
     Tests,
-    /// Behind what others held.
+    /// Waiting for locks.
     Lock,
-    /// Until nodes were found.
+    /// Waiting for placement.
     Place,
-    /// Images and containers.
+    /// Pulling images and starting containers.
     Start,
-    /// Until instances were healthy and ready.
+    /// Waiting for health and readiness checks.
     Health,
-    /// One instance after the other, and what they depend on.
+    /// The remainder: rolling through instances and dependencies.
     Rest,
 }
 
 impl Stage {
-    /// All of them, in order.
+    /// All stages, in order.
     pub const ALL: [Self; 7] =
         [Self::Build, Self::Tests, Self::Lock, Self::Place, Self::Start, Self::Health, Self::Rest];
 
-    /// As it is written everywhere.
+    /// Returns the stage's public name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Build => "build",
@@ -43,50 +42,50 @@ impl Stage {
     }
 }
 
-/// How a release came to an environment.
+/// The rollout of a release to an environment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Arrived {
     /// Its project and its name: `/pay/1.4.0`.
     pub release: String,
-    /// The environment; empty where nobody said it.
+    /// The environment, or empty if unspecified.
     pub to: String,
-    /// The deployment that brought it.
+    /// The deployment that rolled it out.
     pub deployment: DeploymentId,
-    /// When it had arrived.
+    /// When the rollout finished.
     pub at: Timestamp,
-    /// How long each stage took, milliseconds.
+    /// The duration of each stage in milliseconds.
     pub stages: BTreeMap<Stage, u64>,
 }
 
 impl Arrived {
-    /// How long it took in all, milliseconds.
+    /// Returns the total lead time in milliseconds.
     pub fn total_ms(&self) -> u64 {
         self.stages.values().sum()
     }
 
-    /// The stage that took longest.
+    /// Returns the longest stage.
     pub fn slowest(&self) -> Stage {
         let longest = self.stages.iter().max_by_key(|it| (it.1, std::cmp::Reverse(it.0)));
         longest.map_or(Stage::Rest, |it| *it.0)
     }
 }
 
-/// What there is to say of a while.
+/// Release statistics for a period.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Flow {
-    /// The releases that have arrived, the newest first.
+    /// The releases rolled out, newest first.
     pub arrived: Vec<Arrived>,
     /// How many deployments ended.
     pub deployments: u32,
     /// How many of them failed, or were rolled back.
     pub failed: u32,
-    /// From the end of each that failed until the same app was changed with success, milliseconds, the shortest first.
+    /// Recovery times in milliseconds, sorted: from a failed deployment to the next successful one of the same app.
     pub restored_ms: Vec<u64>,
-    /// The end of the first deployment that counts.
+    /// When the first counted deployment ended.
     pub since: Option<Timestamp>,
 }
 
-/// Reads what has happened since then to an environment, or to all; previews are nobody's production.
+/// Computes the statistics since a time, for one environment or all. Previews are excluded.
 pub fn flow(state: &State, since: Timestamp, to: Option<&str>) -> Flow {
     let counts = |it: &&std::sync::Arc<Deployment>| {
         let is_passing = |app: &AppId| state.environment_of(&PathId::from(app)).is_some();
@@ -96,7 +95,7 @@ pub fn flow(state: &State, since: Timestamp, to: Option<&str>) -> Flow {
             && !it.changes.keys().all(is_passing)
     };
     let mut flow = Flow::default();
-    // Since when an app waits for a change that goes well.
+    // When each app's deployments began failing.
     let mut broken: BTreeMap<&AppId, Timestamp> = BTreeMap::new();
     let mut seen: BTreeMap<(&str, &str), Arrived> = BTreeMap::new();
     for deployment in state.deployments().filter(counts) {

@@ -1,32 +1,31 @@
-//! All decisions of Ekiden, pure.
+//! Ekiden's decision logic, as a pure state machine.
 //!
-//! The cluster is a function: what is *wanted* (apps) and what is *seen* (reports of agents) go in as
-//! [`Command`]s, [`State::apply`] moves the cluster one log entry forward, and [`plan()`] compares wanted with seen
-//! and says what to do next. Nothing in here performs an effect, reads a clock, draws a random number or iterates in
-//! an order that two members could disagree on; `clippy.toml` beside this crate and the workspace's tidy test hold
-//! that.
+//! Desired state (apps) and observed state (agent reports) enter as [`Command`]s. [`State::apply`] applies one log
+//! entry, and [`plan()`] compares desired with observed state to choose the next steps. This crate performs no I/O,
+//! reads no clock, uses no randomness and never iterates in an unspecified order. Its `clippy.toml` and the workspace's
+//! tidy test enforce this.
 //!
-//! | read | to learn |
+//! | Module | Contents |
 //! |---|---|
-//! | [`model`] | the nouns: app, instance, node, deployment, constraint, health check |
-//! | [`command`], [`event`] | what can be asked, what can happen |
-//! | [`mod@apply`] | how an entry changes the state |
-//! | [`mod@plan`], [`rollout`], [`place`] | what to launch, what to stop, and where |
-//! | [`relief`] | who is not replaced at once |
-//! | [`pattern`] | what LIKE and UNLIKE may say |
-//! | [`status`] | how an app is, in one word |
-//! | [`secrets`] | who has which secret, and which of its values |
-//! | [`explain`] | why something waits |
-//! | [`remedy`], [`rehearsal`] | what would help it, and what would become of a change |
-//! | [`foresight`] | what a change would do |
-//! | [`flow`] | how long changes take until customers have them |
-//! | [`gain`], [`rebalancing`] | which instances are better off on other nodes |
-//! | [`copies`] | what an environment has of its base |
-//! | [`line`](mod@line) | whose turn it is to change what others held |
-//! | [`restored`] | how a cluster comes back from a backup |
-//! | [`adoption`] | how what it did not know then is managed again |
-//! | [`agent`] | the agent's half: assignments to container operations |
-//! | [`catalog`] | instances to Consul services |
+//! | [`model`] | data types: app, instance, node, deployment, constraint, health check |
+//! | [`command`], [`event`] | inputs and outputs of the state machine |
+//! | [`mod@apply`] | state transitions |
+//! | [`mod@plan`], [`rollout`], [`place`] | planning, rolling updates and placement |
+//! | [`relief`] | throttling the replacement of unhealthy instances |
+//! | [`pattern`] | regular expressions for LIKE and UNLIKE |
+//! | [`status`] | app status |
+//! | [`secrets`] | secret access and versions |
+//! | [`explain`] | explanations of waiting apps and deployments |
+//! | [`remedy`], [`rehearsal`] | placement suggestions and the dry-run engine |
+//! | [`foresight`] | predicted effects of a change |
+//! | [`flow`] | release statistics |
+//! | [`gain`], [`rebalancing`] | rebalancing |
+//! | [`copies`] | copying apps into environments |
+//! | [`wait_queue`] | the queue of blocked changes |
+//! | [`restored`] | restoring from a backup |
+//! | [`adoption`] | adopting orphans |
+//! | [`agent`] | the agent state machine |
+//! | [`catalog`] | Consul registrations |
 
 pub mod command;
 pub mod dry_run;

@@ -1,14 +1,14 @@
-//! When a node is lost.
+//! Failure detection: decides when a node is lost.
 //!
-//! Judged by the leader alone, from signs of life that stay out of the log; only the verdict is replicated. Silence
-//! costs a node its instances, so there are three guards: a new leader gives every node the time that its agent may
-//! take to find it, a leader that was paused itself forgives everybody, and when many nodes fall silent at once it is
-//! more likely the leader who is cut off, and nothing is done.
+//! The leader decides from heartbeats, which are not logged; only the decision is replicated. A lost node's instances
+//! are replaced, so there are three safeguards. A new leader gives agents time to find it. A leader that was paused
+//! resets all timeouts. And if many nodes go quiet at once, the leader itself is probably partitioned, so the circuit
+//! breaker opens and no node is marked lost.
 //!
-//! Silence says more of a node whose signs of life came regularly until then than of one that is overloaded or behind a bad
-//! network, whose signs come late: the first is given up after half the time. N. Hayashibara et al., "The φ accrual failure
-//! detector" (2004), make a measure of that; here it is counted in [`Lapses`]. It says little, too, to a leader that is hardly
-//! in touch with the other members itself: the local health of A. Dadgar et al., "Lifeguard" (2018).
+//! Missed heartbeats mean more from a node whose heartbeats were regular than from one that is overloaded or on a bad
+//! network, so the former gets half the timeout. [`Lapses`] is a simple counting version of N. Hayashibara et al., "The
+//! φ accrual failure detector" (2004). They also mean less to a leader with poor contact to the other servers, like
+//! local health in A. Dadgar et al., "Lifeguard" (2018).
 
 pub mod alarms;
 pub mod claims;
@@ -23,36 +23,36 @@ use alarms::Alarms;
 use model::{Moment, NodeId, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A leader's judgement of its nodes. Its times are of a monotonic clock in milliseconds, not of the log's.
+/// The leader's failure detector. Times are milliseconds on a monotonic clock, not log times.
 #[derive(Clone, Debug)]
 pub struct Liveness {
     loss_after_ms: u64,
-    /// So long a node that this leader has not heard of yet may stay silent.
+    /// The timeout for nodes that have not contacted this leader yet.
     find_ms: u64,
-    /// The nodes that are not lost, as far as that was noted.
+    /// The nodes not known to be lost.
     living: BTreeSet<NodeId>,
     heard: BTreeMap<NodeId, Heard>,
-    /// Until when a node that this leader has not heard of yet may be silent, where that is less.
+    /// Shorter deadlines for some nodes that have not contacted this leader yet.
     suspects: BTreeMap<NodeId, Timestamp>,
-    /// When a node that may be silent still is to be judged, or earlier.
+    /// When to check each node next, at or before its deadline.
     alarms: Alarms<NodeId>,
-    /// Those that were silent for too long, also after they were given up.
+    /// Nodes that have timed out, including those already marked lost.
     silent: BTreeSet<NodeId>,
-    /// Who was given up lately, and when.
+    /// Recently lost nodes, and when they were lost.
     given_up: BTreeMap<NodeId, Timestamp>,
-    /// How often the leader itself was out of touch lately.
+    /// How often the leader recently lost contact with the other servers.
     n_own_lapses: u32,
     leading_since: Timestamp,
     judged_at: Timestamp,
     breaker_open: bool,
 }
 
-/// A sign of life.
+/// A heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sign {
-    /// When it came.
+    /// When it arrived.
     pub at: Timestamp,
-    /// Another member passed it on: the node's agent cannot reach the leader itself, and takes longer to find another way.
+    /// Another server relayed it. Such an agent needs longer to reconnect.
     pub passed_on: bool,
 }
 
@@ -62,18 +62,17 @@ impl From<Timestamp> for Sign {
     }
 }
 
-/// The signs of life of a node.
+/// A node's heartbeat history.
 #[derive(Clone, Copy, Debug)]
 struct Heard {
-    /// The last one.
+    /// The latest heartbeat.
     at: Timestamp,
-    /// The last one that came late, or by way of another member.
+    /// The latest late or relayed heartbeat.
     late_at: Timestamp,
-    /// Those that came late.
     lapses: Lapses,
 }
 
-/// How often somebody was not heard in time, since the last minute in which he always was.
+/// Counts late heartbeats. Resets after a minute without any.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Lapses {
     n: u32,
@@ -81,39 +80,40 @@ pub struct Lapses {
 }
 
 impl Lapses {
-    /// Takes note of one more.
+    /// Records a late heartbeat.
     pub fn note(&mut self, now: Timestamp) {
         *self = Self { n: self.count(now).saturating_add(1), last: now };
     }
 
-    /// How many count still.
+    /// Returns the current count.
     pub fn count(&self, now: Timestamp) -> u32 {
         if now.since_ms(self.last) < REGULAR_FOR_MS { self.n } else { 0 }
     }
 }
 
-/// Lapses make nobody wait for longer. Where a third of all packets are lost, an agent is heard again well within it.
+/// The most that late heartbeats can extend the timeout to. An agent gets through well within this even at one third
+/// packet loss.
 const MOST_MS: u64 = 30_000;
 
-/// So long no sign of life may have come late for silence to say more, or for as long as a node may be silent.
+/// Heartbeats count as regular after this long, or the heartbeat timeout if longer, without a late one.
 const REGULAR_FOR_MS: u64 = 60_000;
 
-/// No node is given up after less, whatever is set: it is what a virtual machine may stand still for.
+/// The lower bound for the shortened timeout. A virtual machine can pause for this long.
 const LEAST_MS: u64 = 2_000;
 
-/// A leader that was not able to judge for so long was paused itself, if a node is given up later than after four
-/// times as long: what it did not hear then must not count.
+/// A gap between checks longer than this, or than a quarter of the timeout, means that the leader itself was paused.
+/// Heartbeats missed during it must not count.
 const OWN_PAUSE_MS: u64 = 2_000;
 
-/// Nodes that are lost within so long are lost together: what they have in common seldom ends all of them in one moment.
+/// Nodes lost within this window count as one event, since a common cause rarely hits all at the same instant.
 const TOGETHER_MS: u64 = 60_000;
 
-/// With fewer nodes than this the breaker stays out of it: one of two lost is no majority verdict.
+/// The circuit breaker is disabled in smaller clusters, where a majority means little.
 const BREAKER_MIN_NODES: usize = 4;
 
 impl Liveness {
-    /// A judgement of the nodes in `state` that starts now. Every node has `find_ms` to make itself heard, or
-    /// `loss_after_ms` if that is longer; after that it may be silent for `loss_after_ms`. `moment` is the cluster's own time.
+    /// Starts tracking the nodes in `state`. Each has `find_ms`, or `loss_after_ms` if longer, for its first heartbeat,
+    /// and `loss_after_ms` after that. `moment` is the cluster time.
     pub fn new(state: &State, loss_after_ms: u64, find_ms: u64, now: Timestamp, moment: Moment) -> Self {
         let ago = |at| Some(moment.since_ms(at)).filter(|it| *it < TOGETHER_MS);
         let when = |at| Some(Timestamp(now.0.saturating_sub(ago(at)?)));
@@ -137,12 +137,13 @@ impl Liveness {
         res
     }
 
-    /// Takes note of what happened to a node.
+    /// Handles a node event.
     pub fn note(&mut self, event: &Event) {
         match event {
             Event::NodeChanged { node } if node.is_lost() => drop(self.living.remove(node.id())),
             Event::NodeRemoved { node } => drop(self.living.remove(node)),
-            // To be registered is a sign of life, and the only one under that name where the line has broken since.
+            // Registration counts as a heartbeat. It is the only one under this name if the connection has since
+            // broken.
             Event::NodeChanged { node } if self.living.insert(node.id().clone()) => {
                 self.hear(node.id().clone(), self.judged_at);
             }
@@ -150,40 +151,40 @@ impl Liveness {
         }
     }
 
-    /// Looks at all nodes again: what happened was not heard of.
+    /// Rescans all nodes after missed events.
     pub fn note_gap(&mut self, state: &State) {
         let before = std::mem::replace(&mut self.living, living(state));
         for node in &self.living - &before {
             self.hear(node, self.judged_at);
         }
-        // One that was removed and has come back meanwhile is no news, and may have no alarm.
+        // A node that was removed and re-added in the gap may have no deadline.
         state.nodes().for_each(|it| self.expect(it.id()));
     }
 
-    /// Awaits signs of life of a node that has come into the state.
+    /// Sets the deadline for a new node.
     fn expect(&mut self, node: &NodeId) {
         if !self.silent.contains(node) {
             self.alarms.set(node.clone(), self.deadline(node));
         }
     }
 
-    /// A node whose silence is older than this leader is given up if it is not heard of before `deadline`.
+    /// Sets an earlier deadline for a node that was already unresponsive before this leader's term.
     pub fn suspect(&mut self, node: NodeId, deadline: Timestamp) {
         self.alarms.set(node.clone(), deadline);
         self.suspects.insert(node, deadline);
     }
 
-    /// Takes note of how often the leader was out of touch with the other members lately, also before it led.
+    /// Records how often this server recently lost contact with the others, including before it became leader.
     pub const fn note_own_lapses(&mut self, n: u32) {
         self.n_own_lapses = n;
     }
 
-    /// Takes note of a sign of life.
+    /// Records a heartbeat.
     pub fn hear(&mut self, node: NodeId, sign: impl Into<Sign>) {
         let Sign { at: now, passed_on } = sign.into();
         self.silent.remove(&node);
         let before = self.heard.get(&node).filter(|it| it.at > self.leading_since);
-        // Every twelfth of the time there is to be one.
+        // Heartbeats are sent every twelfth of the timeout.
         let is_late = before.is_some_and(|it| now.since_ms(it.at) > self.loss_after_ms / 6);
         let late_at = before.filter(|_| !is_late && !passed_on).map_or(now, |it| it.late_at);
         let mut lapses = self.heard.get(&node).map(|it| it.lapses).unwrap_or_default();
@@ -191,22 +192,23 @@ impl Liveness {
             lapses.note(now);
         }
         self.heard.insert(node.clone(), Heard { at: now, late_at, lapses });
-        // One that is awaited already is judged again when its alarm rings.
+        // An earlier deadline stays, and the node is rechecked when it fires.
         let deadline = self.deadline(&node);
         self.alarms.set(node, deadline);
     }
 
-    /// After so long a silence a node is given up whose signs of life came regularly until then.
+    /// Returns the timeout for a node with regular heartbeats.
     pub fn at_least_ms(loss_after_ms: u64) -> u64 {
         loss_after_ms.min(LEAST_MS.max(loss_after_ms / 2))
     }
 
-    /// Whether so many nodes are silent that none is given up.
+    /// Returns whether the node-loss circuit breaker is open.
     pub const fn breaker_open(&self) -> bool {
         self.breaker_open
     }
 
-    /// What the log lacks for the next leader to hold those who are held now: beside the nodes that are left they may be few.
+    /// Returns the command that persists the breaker's lost nodes, if they changed. Without them, the next leader might
+    /// see the unresponsive nodes as a minority.
     pub fn legacy(&self, state: &State) -> Option<Command> {
         let counts = |node: &&NodeId| {
             let is_recent = self.given_up.get(node).is_some_and(|at| self.judged_at < at.plus_ms(TOGETHER_MS));
@@ -220,15 +222,15 @@ impl Liveness {
         (state.level() >= HOLDS && !state.lost_together.iter().eq(&lost)).then_some(Command::Hold { lost })
     }
 
-    /// Those that were silent for too long, also after they were given up.
+    /// Returns the nodes that have timed out, including those already marked lost.
     pub fn silent(&self) -> impl Iterator<Item = &NodeId> {
         self.silent.iter()
     }
 
-    /// The nodes to give up now. To be called several times a second.
+    /// Returns the nodes to mark lost now. Call this several times per second.
     pub fn lost(&mut self, state: &State, now: Timestamp) -> Vec<NodeId> {
         if now.since_ms(self.judged_at) > OWN_PAUSE_MS.min(self.loss_after_ms / 4) {
-            // The silence may have been ours.
+            // The leader itself was paused.
             self.listen_anew(state, now);
         }
         self.judged_at = now;
@@ -248,12 +250,11 @@ impl Liveness {
         let lost: Vec<NodeId> = self.silent.iter().filter(|it| is_alive(it)).cloned().collect();
         work::did(self.silent.len());
         if lost.is_empty() {
-            // Nobody need be counted.
             self.breaker_open = false;
             return lost;
         }
-        // Who was given up just before counts as well. So does who is silent for half of his time: silences that begin at once
-        // end at several times, for signs of life are spread over time and not all are waited for as long.
+        // Count recently lost nodes too, and those past half their timeout. Nodes that fail together time out at
+        // different times, because heartbeats are staggered and timeouts vary.
         self.given_up.retain(|_, at| now < at.plus_ms(TOGETHER_MS));
         let (mut n_there, mut n_silent) = (0, 0);
         for node in state.nodes() {
@@ -271,39 +272,39 @@ impl Liveness {
         }
         self.breaker_open = n_there >= BREAKER_MIN_NODES && n_silent * 2 > n_there;
         if self.breaker_open {
-            // Else the rest would seem to be a few after a while.
+            // Keep counting them, or the remaining nodes would eventually look like a minority.
             self.given_up.values_mut().for_each(|at| *at = now);
             return Vec::new();
         }
-        // Until the log has it they are given up again and again.
+        // They are returned again until the log records them as lost.
         self.given_up.extend(lost.iter().map(|it| (it.clone(), now)));
         lost
     }
 
-    /// Forgives all silence until now.
+    /// Restarts all timeouts.
     fn listen_anew(&mut self, state: &State, now: Timestamp) {
         self.leading_since = now;
         self.suspects.clear();
         for node in std::mem::take(&mut self.silent) {
             self.expect(&node);
         }
-        // The breaker may have to hold again when all have had their time.
+        // The breaker may need to reopen once the new timeouts expire.
         self.given_up.extend(state.lost_together.iter().map(|it| (it.clone(), now.plus_ms(self.find_ms))));
     }
 
-    /// Until when a node may be silent.
+    /// Returns when a node times out.
     fn deadline(&self, node: &NodeId) -> Timestamp {
         let (since, patience_ms) = self.patience(node);
         let n_lapses = self.heard.get(node).map_or(0, |it| it.lapses.count(since)).max(self.n_own_lapses);
         let lenience_ms = match n_lapses {
-            // One is what a restart or an election brings.
+            // A single one is normal after a restart or election.
             0 | 1 => 0,
             n => self.loss_after_ms.saturating_mul(2_u64.saturating_pow(n - 1)).min(MOST_MS.max(self.loss_after_ms)),
         };
         since.plus_ms(patience_ms.max(lenience_ms))
     }
 
-    /// Since when a node is silent, and for how long it may be where lapses are rare.
+    /// Returns the start and length of a node's timeout, before any extension for late heartbeats.
     fn patience(&self, node: &NodeId) -> (Timestamp, u64) {
         let Some(heard) = self.heard.get(node).filter(|it| it.at > self.leading_since) else {
             let suspect = self.suspects.get(node).map_or(u64::MAX, |it| it.since_ms(self.leading_since));
@@ -328,11 +329,11 @@ mod tests {
 
     fn write(state: &mut State, command: Command, now: u64) {
         let (index, time, moment) = (state.index() + 1, Timestamp(now), Moment(now));
-        state.apply(Entry { index, time, moment, principal: Principal::Leader, command }).expect("it is news");
+        state.apply(Entry { index, time, moment, principal: Principal::Leader, command }).expect("the command changes the state");
     }
 
     #[test]
-    fn at_rest_nodes_are_looked_at_when_their_time_may_be_over_not_at_each_tick() {
+    fn idle_nodes_are_checked_per_timeout_not_per_tick() {
         let state = testing::cluster_of(100);
         let mut liveness = Liveness::new(&state, LOSS_AFTER_MS, 0, Timestamp(0), Moment(0));
         let looked = work::of(|| {
@@ -343,18 +344,18 @@ mod tests {
                 assert_eq!(liveness.lost(&state, Timestamp(now)), []);
             }
         });
-        assert!((500..=800).contains(&looked), "a minute is six patiences of 100 nodes: {looked}");
+        assert!((500..=800).contains(&looked), "expected six checks for each of 100 nodes: {looked}");
     }
 
     #[test]
-    fn whose_signs_of_life_came_late_may_be_silent_for_longer() {
+    fn late_heartbeats_extend_timeout() {
         let state = testing::cluster_of(3);
         let nodes: Vec<NodeId> = state.nodes().map(|it| it.id().clone()).collect();
         let mut liveness = Liveness::new(&state, 4_000, 0, Timestamp(0), Moment(0));
         let mut lost_at = BTreeMap::new();
         for now in (300..=80_000).step_by(100) {
             for (n, node) in nodes.iter().enumerate() {
-                // The second one misses two of them once, and so does the first, but long before.
+                // The second node misses heartbeats shortly before it fails, the first long before.
                 let misses = (n == 0 && now == 3_600) || (n == 1 && (62_100..62_700).contains(&now));
                 if now % 300 == 0 && !misses && (n == 2 || now <= 66_000) {
                     liveness.hear(node.clone(), Timestamp(now));
@@ -368,7 +369,8 @@ mod tests {
         assert_eq!(lost_at, BTreeMap::from(expected));
     }
 
-    /// For how long a node may be silent that was heard until `until`, but for a second before each of `lapses`.
+    /// Returns the timeout of a node that sends heartbeats until `until`, except for the second before each of
+    /// `lapses`.
     fn borne_ms(lapses: &[u64], n_own_lapses: u32, until: u64) -> u64 {
         let state = testing::cluster_of(1);
         let node = state.nodes().next().expect("one").id();
@@ -381,11 +383,11 @@ mod tests {
             }
             !liveness.lost(&state, Timestamp(*now)).is_empty()
         });
-        lost_at.expect("nobody is waited for for ever") - until
+        lost_at.expect("the node times out eventually") - until
     }
 
     #[test]
-    fn each_lapse_doubles_the_time_up_to_half_a_minute_and_a_good_minute_undoes_all() {
+    fn each_late_heartbeat_doubles_timeout_until_reset() {
         let lapses = [70_000, 72_000, 74_000, 76_000, 78_000];
         let borne = [0, 1, 2, 3, 4, 5].map(|n| borne_ms(&lapses[..n], 0, 80_000));
         assert_eq!(borne, [2_000, 4_000, 8_000, 16_000, 30_000, 30_000]);
@@ -393,14 +395,14 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_that_is_often_out_of_touch_itself_waits_longer_for_everybody() {
+    fn leader_with_poor_contact_extends_all_timeouts() {
         let borne = |until| [0, 1, 2, 3, u32::MAX].map(|n| borne_ms(&[], n, until));
-        assert_eq!(borne(80_000), [2_000, 2_000, 8_000, 16_000, 30_000], "who was regular");
-        assert_eq!(borne(0), [1_500, 1_500, 8_000, 16_000, 30_000], "who has not found it yet");
+        assert_eq!(borne(80_000), [2_000, 2_000, 8_000, 16_000, 30_000], "a node with regular heartbeats");
+        assert_eq!(borne(0), [1_500, 1_500, 8_000, 16_000, 30_000], "a node that has not found the leader yet");
     }
 
     #[test]
-    fn whom_another_member_passes_on_may_be_silent_for_longer() {
+    fn relayed_node_gets_longer_timeout() {
         let state = testing::cluster_of(2);
         let nodes: Vec<NodeId> = state.nodes().map(|it| it.id().clone()).collect();
         let mut liveness = Liveness::new(&state, 4_000, 0, Timestamp(0), Moment(0));
@@ -417,7 +419,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_was_lost_before_and_speaks_again_is_none_of_those_that_are_there() {
+    fn heartbeats_of_lost_node_do_not_count_for_breaker() {
         let mut state = testing::cluster_of(6);
         let nodes: Vec<NodeId> = state.nodes().map(|it| it.id().clone()).collect();
         write(&mut state, Command::Lose { node: nodes[0].clone() }, 1);
@@ -431,12 +433,12 @@ mod tests {
     }
 
     #[test]
-    fn most_nodes_are_not_given_up_where_the_log_takes_it_late_either() {
+    fn breaker_holds_when_losses_commit_late() {
         let state = testing::cluster_of(5);
         let nodes: Vec<NodeId> = state.nodes().map(|it| it.id().clone()).collect();
         let mut liveness = Liveness::new(&state, LOSS_AFTER_MS, 0, Timestamp(0), Moment(0));
         for now in (500..=60_000).step_by(500) {
-            // Two fall silent, and a third one when they should have been given up long ago.
+            // Two nodes fail, and a third long after those should have been marked lost.
             let until = [20_000, 20_000, 40_000, u64::MAX, u64::MAX];
             for (node, _) in nodes.iter().zip(until).filter(|it| now <= it.1) {
                 liveness.hear(node.clone(), Timestamp(now));
@@ -445,8 +447,8 @@ mod tests {
         }
     }
 
-    /// Who of a cluster is given up, and when, if its nodes fall silent at these times; a new leader takes over every
-    /// `office_ms`.
+    /// Fails nodes at these times, with a new leader every `office_ms`. Returns when nodes were marked lost and whether
+    /// the breaker is open.
     fn lost_of(silent_from: &[u64], (until, office_ms): (u64, u64)) -> (Vec<u64>, bool) {
         let mut cluster = testing::cluster_of(silent_from.len() as u64);
         write(&mut cluster, Command::Raise { level: HOLDS }, 1);
@@ -472,10 +474,10 @@ mod tests {
     }
 
     #[test]
-    fn most_nodes_are_not_given_up_one_after_the_other_either() {
+    fn breaker_holds_for_staggered_failures() {
         const STAY: u64 = u64::MAX;
         let hour = 3_600_000;
-        // Each falls silent before the one before it is given up, or long after it; and under one leader after the other.
+        // Each node fails before or long after the previous one is marked lost, also across leader changes.
         for (apart, until, office) in
             [(2_000, 600_000, hour), (7_500, 600_000, hour), (20_000, 600_000, hour), (20_000, 600_000, 93_000)]
         {
@@ -486,11 +488,11 @@ mod tests {
         let (lost_at, is_open) = lost_of(&[80_000, 84_000, 88_000, 92_000, 96_000, STAY], (600_000, hour));
         assert!(lost_at.len() <= 3 && is_open, "of six: {lost_at:?}");
         let (lost_at, is_open) = lost_of(&[80_000, 200_000, 320_000, STAY, STAY], (600_000, hour));
-        assert_eq!((lost_at.len(), is_open), (3, false), "they have nothing to do with each other: {lost_at:?}");
+        assert_eq!((lost_at.len(), is_open), (3, false), "unrelated failures: {lost_at:?}");
     }
 
     #[test]
-    fn the_log_is_told_once_whom_the_breaker_counts_and_once_that_it_is_over() {
+    fn breaker_state_is_logged_once_and_cleared_once() {
         let written = |level, paused: std::ops::Range<u64>| {
             let mut cluster = testing::cluster_of(5);
             write(&mut cluster, Command::Raise { level }, 1);
@@ -498,7 +500,7 @@ mod tests {
             let mut liveness = Liveness::new(&cluster, LOSS_AFTER_MS, 0, Timestamp(0), Moment(0));
             let mut written = Vec::new();
             for now in (500..=600_000).step_by(500).filter(|it| !paused.contains(it)) {
-                // Two are lost; the third is held, and comes back.
+                // Two nodes are lost. The breaker protects the third, which recovers.
                 let away = [80_000..u64::MAX, 80_000..u64::MAX, 100_000..300_000, 0..0, 0..0];
                 for (node, _) in nodes.iter().zip(away).filter(|it| !it.1.contains(&now)) {
                     liveness.hear(node.clone(), Timestamp(now));
@@ -514,12 +516,12 @@ mod tests {
             written
         };
         assert_eq!(written(HOLDS, 0..0), [(104_500, 2), (359_500, 0)]);
-        assert_eq!(written(HOLDS, 120_000..240_000), written(HOLDS, 0..0), "the leader stands still meanwhile");
-        assert_eq!(written(HOLDS - 1, 0..0), [], "not all members would read it");
+        assert_eq!(written(HOLDS, 120_000..240_000), written(HOLDS, 0..0), "the leader is paused in between");
+        assert_eq!(written(HOLDS - 1, 0..0), [], "not all servers could read it");
     }
 
     #[test]
-    fn who_is_held_stays_so_after_a_moment_in_which_he_was_heard() {
+    fn breaker_still_holds_after_one_heartbeat() {
         let mut cluster = testing::cluster_of(5);
         let nodes: Vec<NodeId> = cluster.nodes().map(|it| it.id().clone()).collect();
         let mut liveness = Liveness::new(&cluster, LOSS_AFTER_MS, 0, Timestamp(0), Moment(0));
@@ -538,13 +540,13 @@ mod tests {
     }
 
     #[test]
-    fn who_was_lost_long_ago_is_nobody_beside_the_one_that_falls_silent_now() {
+    fn old_losses_do_not_open_breaker() {
         let mut cluster = testing::cluster_of(5);
         let nodes: Vec<NodeId> = cluster.nodes().map(|it| it.id().clone()).collect();
         for node in &nodes[..2] {
             write(&mut cluster, Command::Lose { node: node.clone() }, 1);
         }
-        // The log has said nothing since.
+        // No entries were written since.
         let mut liveness = Liveness::new(&cluster, LOSS_AFTER_MS, 0, Timestamp(0), Moment(36_000_000));
         for now in (500..=10_000).step_by(500) {
             nodes[3..].iter().for_each(|it| liveness.hear(it.clone(), Timestamp(now)));
@@ -554,7 +556,7 @@ mod tests {
     }
 
     #[test]
-    fn most_nodes_are_not_given_up_either_where_their_last_signs_of_life_were_not_at_the_same_time() {
+    fn breaker_holds_for_staggered_last_heartbeats() {
         let state = testing::cluster_of(6);
         let mut liveness = Liveness::new(&state, LOSS_AFTER_MS, 0, Timestamp(0), Moment(0));
         for (n, node) in (0..).zip(state.nodes()) {
@@ -567,7 +569,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_speaks_again_before_it_is_given_up_is_there() {
+    fn heartbeat_before_commit_cancels_loss() {
         let state = testing::cluster_of(3);
         let names: Vec<NodeId> = state.nodes().map(|it| it.id().clone()).collect();
         let mut liveness = Liveness::new(&state, LOSS_AFTER_MS, 0, Timestamp(0), Moment(0));
@@ -583,7 +585,7 @@ mod tests {
     }
 
     #[test]
-    fn nodes_that_come_later_are_awaited_and_those_that_went_are_nobodys_business() {
+    fn tracks_added_nodes_and_forgets_removed_ones() {
         let (two, three) = (testing::cluster_of(2), testing::cluster_of(3));
         let mut liveness = Liveness::new(&two, LOSS_AFTER_MS, 15_000, Timestamp(0), Moment(0));
         let names: Vec<NodeId> = three.nodes().map(|it| it.id().clone()).collect();
@@ -599,8 +601,8 @@ mod tests {
             lost
         };
         assert_eq!(lost(&three, 100, 14_900), []);
-        assert_eq!(lost(&three, 15_000, 15_000), names[2..], "it was never heard of");
+        assert_eq!(lost(&three, 15_000, 15_000), names[2..], "it never sent a heartbeat");
         assert_eq!(lost(&two, 15_100, 15_100), [], "it was removed");
-        assert_eq!(lost(&three, 15_200, 60_000), [], "and nothing is left of it");
+        assert_eq!(lost(&three, 15_200, 60_000), [], "no state remains for it");
     }
 }

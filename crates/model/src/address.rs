@@ -1,22 +1,23 @@
-//! Names of services in definitions: `${service.pay/worker}` in a variable stands for where that app is found.
+//! Service references: `${service.pay/worker}` in an environment variable expands to that app's address.
 //!
-//! They are looked up when a definition is accepted, and kept with it in [`RunSpec::addresses`]; agents are told the text.
+//! References are resolved when a definition is accepted and stored in [`RunSpec::addresses`]. Agents receive the
+//! expanded text.
 
 use super::RunSpec;
 use std::collections::BTreeSet;
 
-/// What stands before the name of a service. A curly bracket ends it.
+/// The prefix of a service reference, which ends at `}`.
 const OPEN: &str = "${service.";
 
 impl RunSpec {
-    /// The services that its variables name, as they stand between the brackets.
+    /// Returns the service names referenced by its environment variables.
     pub fn named_services(&self) -> BTreeSet<&str> {
         let of_pod = self.pod.iter().flat_map(|it| &it.containers).flat_map(|it| it.env.values());
         let names = self.env.values().chain(of_pod).flat_map(|it| it.split(OPEN).skip(1));
         names.filter_map(|it| it.split_once('}')).map(|(name, _)| name).collect()
     }
 
-    /// Puts the addresses in place of the names.
+    /// Expands service references to their addresses.
     pub fn put_addresses(&mut self) {
         let addresses = std::mem::take(&mut self.addresses);
         let of_pod = self.pod.iter_mut().flat_map(|it| &mut it.containers).flat_map(|it| it.env.values_mut());

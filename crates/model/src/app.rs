@@ -1,4 +1,4 @@
-//! Apps: what users want to run.
+//! Apps and their definitions.
 
 use super::{
     AppId, Arrival, CheckPort, Constraint, DeploymentId, EndKind, Evidence, Fetch, HealthCheck, HealthKind, InstanceId,
@@ -11,42 +11,42 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// An app as the cluster keeps it: its wanted version, its history and its instances.
+/// An app's stored state: its desired version, history and instances.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct App {
     /// Its path.
     pub id: AppId,
-    /// The wanted version.
+    /// The desired version.
     pub current: Arc<AppVersion>,
-    /// Every kept version, [`App::current`] among them: the newest 50, and all that an instance still runs.
+    /// The retained versions, including [`App::current`]: the newest 50 and all that instances still run.
     pub versions: OrdMap<Version, Arc<AppVersion>>,
-    /// How its versions came, as far as that is known; of none but [`App::versions`].
+    /// The origin of each of [`App::versions`], if known.
     #[serde(default)]
     pub arrivals: Arc<BTreeMap<Version, Arrival>>,
-    /// Its instances, also ended ones whose container was not yet confirmed removed.
+    /// Its instances, including exited ones whose container removal is not confirmed yet.
     pub instances: OrdSet<InstanceId>,
-    /// The places on nodes that its instances have, or had and will have again, where it is resident.
+    /// The volume reservations of a resident app.
     pub reservations: OrdSet<InstanceId>,
     /// Its latest data import.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub import: Option<Arc<Import>>,
-    /// The deployment that changes it now, if one does: the app is locked.
+    /// The deployment that is changing and locking it, if any.
     pub deployment: Option<DeploymentId>,
-    /// The deployment has not come to this app yet, or is paused: till then it stays at what it was.
+    /// Set while its deployment has not reached it yet or is paused.
     pub held: Option<Held>,
-    /// It was deleted, and goes as soon as its instances have ended.
+    /// It was deleted and is removed once its instances have stopped.
     pub removing: bool,
-    /// How long launches wait after failures.
+    /// The launch backoff after failures.
     pub backoff: Backoff,
     /// The last failure of an instance.
     pub last_failure: Option<Arc<Failure>>,
-    /// The nodes that it could not be started on lately.
+    /// The nodes on which it recently failed to start.
     #[serde(default)]
     pub shunned: ShunnedNodes,
-    /// How it has fared; for its status alone.
+    /// Its recent history, used only for its status.
     #[serde(default)]
     pub standing: Standing,
-    /// Its runs, where it is a job and there were any.
+    /// Its runs, if it is a job.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub runs: Option<Arc<Runs>>,
     /// Its versions that may not start because a release command or another job has not succeeded.
@@ -54,58 +54,58 @@ pub struct App {
     pub gate: JobGate,
 }
 
-/// What an app stays at while its deployment is busy with those that it depends on, or is paused.
+/// The state that an app keeps while its deployment waits for dependencies or is paused.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Held {
-    /// Its version till then; absent where the deployment creates it: nothing runs till then.
+    /// The version to keep running. `None` for a new app, which runs nothing yet.
     pub at: Option<Version>,
-    /// Its deployment is paused, and it keeps so many instances, whichever they are.
+    /// The instance count to keep while the deployment is paused, regardless of version.
     #[serde(default)]
     pub keeps: Option<u32>,
 }
 
 /// One accepted definition of an app.
 ///
-/// | version | is | written by |
+/// | Version | Meaning | Changed by |
 /// |---|---|---|
-/// | [`AppVersion::version`] | the name of this definition | each accepted change |
-/// | [`AppVersion::run`] | the one whose instances have this content | changes of [`RunSpec`], and restarts |
-/// | [`AppVersion::configured`] | the last with another definition | changes of anything but the number of instances |
-/// | [`AppVersion::scaled`] | the last with another number of instances | changes of it, and of the definition |
-/// | [`App::current`] | the one that is wanted | each accepted change |
-/// | [`App::aim`] | the one that instances are brought to now | the wanted one, or where the app stays till its turn |
-/// | [`App::followed_by`] | the one whose policy an instance follows | the one aimed at, or the newest of its content |
+/// | [`AppVersion::version`] | identifies this definition | every accepted change |
+/// | [`AppVersion::run`] | identifies the container contents | changes to [`RunSpec`], and restarts |
+/// | [`AppVersion::configured`] | the last configuration change | changes to anything but the instance count |
+/// | [`AppVersion::scaled`] | the last scaling | changes to the instance count or the definition |
+/// | [`App::current`] | the desired version | every accepted change |
+/// | [`App::aim`] | the version that instances converge to now | the desired version, or the held one before the app's step |
+/// | [`App::followed_by`] | the version whose policy applies to an instance | the target version, or the newest with its run spec |
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppVersion {
-    /// When it was accepted: its name.
+    /// The time at which it was accepted, which identifies it.
     pub version: Version,
-    /// The version at which [`RunSpec`] last changed, or was restarted: instances of an older one are out of date.
+    /// The version of the last [`RunSpec`] change or restart. Older instances are outdated.
     pub run: Version,
     /// The version at which anything but the number of instances last changed.
     pub configured: Version,
-    /// The version at which the number of instances last changed, or was given anew with another definition.
+    /// The version at which the instance count or the definition last changed.
     pub scaled: Version,
-    /// What was asked for.
+    /// The definition.
     pub spec: AppSpec,
-    /// What its LIKE and UNLIKE constraints compile to.
+    /// Its compiled LIKE and UNLIKE patterns.
     #[serde(skip)]
     pub patterns: Patterns,
 }
 
-/// What a user asks for: the content of an app definition, in whole units, all defaults filled in.
+/// An app definition, in integer units and with all defaults filled in.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppSpec {
     /// Its path.
     pub id: AppId,
-    /// How many instances shall run.
+    /// The desired instance count.
     pub instances: u32,
-    /// What is inside each container. A change replaces the instances.
+    /// The container configuration. A change replaces the instances.
     pub run: Shared<RunSpec>,
     /// How instances are placed, checked and replaced. A change replaces nothing.
     pub policy: Shared<Policy>,
 }
 
-/// The part of an app's definition that makes its containers.
+/// The part of an app's definition that determines its containers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunSpec {
     /// Command line, run by `/bin/sh -c` in place of the image's entrypoint.
@@ -114,41 +114,41 @@ pub struct RunSpec {
     pub args: Vec<String>,
     /// The user the container's process runs as; the image's own if absent.
     pub user: Option<String>,
-    /// Environment; wins over what Ekiden injects.
+    /// Environment variables. They override those that Ekiden injects.
     pub env: BTreeMap<String, String>,
-    /// The secrets that it may have, by the names that it gives them.
+    /// The secrets that it may use, by local name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub secrets: BTreeMap<String, PathId>,
-    /// Variables of its environment that are secrets: which of [`RunSpec::secrets`] each one is.
+    /// Maps environment variables to names in [`RunSpec::secrets`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub secret_env: BTreeMap<String, String>,
-    /// Which of [`RunSpec::secrets`] its registry is shown; absent: the one that is there for all apps around it.
+    /// The entry of [`RunSpec::secrets`] with registry credentials. Defaults to the pull secret of an enclosing group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pull_secret: Option<String>,
-    /// What each instance takes of its node.
+    /// The resources of each instance.
     pub resources: Resources,
     /// Image reference, such as `registry.example/pay-api:1.2`; empty for [`super::Settings::command_image`].
     pub image: String,
-    /// What images stood for when this was accepted, `sha256:…` by name, as far as a registry said it: all instances have
-    /// the same, also when the name leads to another one by then.
+    /// The `sha256:…` digests that image names resolved to when this was accepted, if available. They keep all
+    /// instances on the same image even if a tag moves.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub digests: BTreeMap<String, String>,
-    /// Where the services were that its variables name when this was accepted, by [`RunSpec::named_services`].
+    /// The addresses of [`RunSpec::named_services`] when this was accepted.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub addresses: BTreeMap<String, String>,
-    /// Whether the user named the `MESOS` containerizer; kept to print it back.
+    /// Whether the user specified the `MESOS` containerizer. Stored only to echo it back.
     pub mesos: bool,
-    /// Pull before every start, also when the node has the image.
+    /// Pull before every start, even if the node has the image.
     pub force_pull: bool,
     /// Extra options for Docker, each from an allow-list (`docs/marathon.md`).
     pub parameters: Vec<(String, String)>,
     /// Whether the process gets a terminal.
     pub tty: bool,
-    /// Files that are there before the process starts.
+    /// Files to download before the process starts.
     pub fetch: Vec<Fetch>,
-    /// What is mounted into the container.
+    /// The volumes to mount.
     pub volumes: Vec<Volume>,
-    /// How the container is attached.
+    /// The network mode.
     pub network: Network,
     /// The ports, in order.
     pub ports: Vec<PortSpec>,
@@ -159,8 +159,7 @@ pub struct RunSpec {
 }
 
 impl RunSpec {
-    /// The names of its images that may lead to another one tomorrow, and are not wanted so: no digest is in them, and they
-    /// are not pulled before each start.
+    /// Returns the image names to pin: those without a digest that are not pulled before every start.
     pub fn tagged(&self) -> impl Iterator<Item = &str> {
         let own = (self.image.as_str(), self.force_pull);
         let pod = self.pod.iter().flat_map(|it| &it.containers).map(|it| (it.image.as_str(), it.force_pull));
@@ -168,7 +167,7 @@ impl RunSpec {
         all.filter(|(name, pulls)| !name.is_empty() && !name.contains('@') && !pulls).map(|(name, _)| name)
     }
 
-    /// The name of an image as it stands for the same one everywhere; as it is, where no digest is known.
+    /// Returns the image name with its pinned digest, if one is known.
     pub fn pinned(&self, image: &str) -> String {
         match self.digests.get(image) {
             Some(digest) => format!("{image}@{digest}"),
@@ -176,49 +175,49 @@ impl RunSpec {
         }
     }
 
-    /// The host ports that each instance takes, in order.
+    /// Returns the host ports that each instance needs, in order.
     pub fn host_ports(&self) -> impl Iterator<Item = (WantedHostPort, Protocol)> {
         self.ports.iter().map(|it| (it.host_port, it.protocol)).filter(|(it, _)| *it != WantedHostPort::None)
     }
 }
 
-/// The part of an app's definition that running containers need not know.
+/// The part of an app's definition that does not affect its containers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
-    /// Free text for people and tools; some name and tag the Consul service.
+    /// Arbitrary labels. Some set the Consul service's name and tags.
     pub labels: BTreeMap<String, String>,
     /// Where instances may run.
     pub constraints: Vec<Constraint>,
-    /// How the agent asks whether an instance is healthy.
+    /// The health checks.
     pub health_checks: Vec<HealthCheck>,
-    /// How the agent asks whether a new instance is ready to take the place of an old one; at most one.
+    /// The check that a new instance must pass before it replaces an old one. At most one.
     pub readiness_checks: Vec<ReadinessCheck>,
-    /// Apps, or groups of them, that a deployment brings to their new version first.
+    /// Apps or groups that a deployment updates first.
     pub dependencies: Vec<PathId>,
     /// Limits of a rolling update.
     pub upgrade: UpgradeStrategy,
     /// First delay after a failure, milliseconds.
     pub backoff_ms: u64,
-    /// Each further delay is this many times the last; parts per million, at least 1 000 000.
+    /// The backoff multiplier in parts per million, at least 1,000,000.
     pub backoff_factor_ppm: u64,
-    /// No delay is longer.
+    /// The maximum backoff in milliseconds.
     pub backoff_max_ms: u64,
-    /// From the polite to the hard stop signal; the cluster's default if absent.
+    /// The time between the stop signal and SIGKILL. Defaults to the cluster setting.
     pub kill_grace_ms: Option<u64>,
-    /// Which instances go first when there are too many.
+    /// Which instances stop first when scaling down.
     pub kill_selection: KillSelection,
-    /// What happens to instances of a lost node.
+    /// How instances on a lost node are handled.
     pub unreachable: Unreachable,
     /// `role` as given; `*` where none was.
     #[serde(default = "any_role")]
     pub role: String,
     /// `acceptedResourceRoles` as given.
     pub accepted_roles: Vec<String>,
-    /// `residency` as given; kept to print it back.
+    /// `residency` as given. Stored only to echo it back.
     pub residency: Option<Residency>,
 }
 
-/// The role of whoever has none.
+/// The default role.
 pub const ANY_ROLE: &str = "*";
 
 fn any_role() -> String {
@@ -226,13 +225,12 @@ fn any_role() -> String {
 }
 
 impl Policy {
-    /// Whether the app is a job: its instances end by themselves, and that is well.
+    /// Returns whether the app is a job, whose instances are expected to exit.
     pub fn is_job(&self) -> bool {
         is_job(&self.labels)
     }
 
-    /// The roles of the nodes that an app accepts; empty where any node will do. A node has the role that its attribute
-    /// `role` names.
+    /// Returns the node roles that the app accepts, or an empty list for any. A node's role is its `role` attribute.
     pub fn wanted_roles(&self) -> Vec<&str> {
         let given: Vec<&str> = if self.accepted_roles.is_empty() {
             vec![&self.role]
@@ -243,8 +241,8 @@ impl Policy {
     }
 }
 
-/// What Marathon was to do with a resident instance of a lost agent. Ekiden waits for the node, whatever it says:
-/// the data is there.
+/// Marathon's policy for resident instances on a lost agent. Ekiden ignores it and always waits for the node, which has
+/// the data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Residency {
     /// `relaunchEscalationTimeoutSeconds`.
@@ -264,7 +262,7 @@ pub enum Network {
     Container {
         /// The network's name.
         name: String,
-        /// `labels` as given; kept to print them back.
+        /// `labels` as given. Stored only to echo them back.
         labels: BTreeMap<String, String>,
     },
 }
@@ -274,9 +272,9 @@ pub enum Network {
 pub struct PortSpec {
     /// Bridge: the port inside the container, 0 for the same number as the host port. Host network: unused, 0.
     pub container_port: u16,
-    /// Which port of the node it takes.
+    /// The host port to bind.
     pub host_port: WantedHostPort,
-    /// Number for load balancers, unique in the cluster when the cluster chose it; 0 until chosen.
+    /// The port for load balancers. Unique if the cluster allocates it, and 0 until then.
     pub service_port: u16,
     /// Transport.
     pub protocol: Protocol,
@@ -286,7 +284,7 @@ pub struct PortSpec {
     pub labels: BTreeMap<String, String>,
 }
 
-/// Which port of the node an app's port takes.
+/// The host port requested for an app's port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WantedHostPort {
     /// None: reachable inside the container network only.
@@ -298,8 +296,8 @@ pub enum WantedHostPort {
 }
 
 impl WantedHostPort {
-    /// The number that is the port's [`PortSpec::service_port`], which nobody else has: for copies of apps with a fixed port,
-    /// until the environment that they are for takes them in.
+    /// A placeholder for the port's unique [`PortSpec::service_port`]. Used in copies of apps with a fixed port until
+    /// their environment allocates it.
     pub const AS_SERVICE: Self = Self::Fixed(0);
 }
 
@@ -315,48 +313,48 @@ pub enum Protocol {
 }
 
 impl Protocol {
-    /// Whether it is spoken by TCP.
+    /// Returns whether it includes TCP.
     pub const fn has_tcp(self) -> bool {
         matches!(self, Self::Tcp | Self::Both)
     }
 
-    /// Whether it is spoken by UDP.
+    /// Returns whether it includes UDP.
     pub const fn has_udp(self) -> bool {
         matches!(self, Self::Udp | Self::Both)
     }
 
-    /// Whether two ports of these transports and one number are in each other's way.
+    /// Returns whether two ports with the same number and these protocols conflict.
     pub const fn meets(self, other: Self) -> bool {
         (self.has_tcp() && other.has_tcp()) || (self.has_udp() && other.has_udp())
     }
 }
 
-/// Limits that hold while instances of one version replace those of another (RAML `UpgradeStrategy`).
+/// The limits of a rolling update (RAML `UpgradeStrategy`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpgradeStrategy {
-    /// This part of the instances stays healthy; parts per million.
+    /// The fraction of instances that must stay healthy, in parts per million.
     pub min_health_ppm: u32,
-    /// By this part the number of instances may be exceeded; parts per million.
+    /// The fraction of extra instances allowed, in parts per million.
     pub max_over_ppm: u32,
 }
 
 impl UpgradeStrategy {
     const WHOLE: u64 = 1_000_000;
 
-    /// How many healthy instances an update of `n` must leave: `ceil(n * minimumHealthCapacity)`.
+    /// Returns the minimum healthy count when updating `n` instances: `ceil(n * minimumHealthCapacity)`.
     pub fn min_healthy(self, n: u32) -> u32 {
         (u64::from(n) * u64::from(self.min_health_ppm)).div_ceil(Self::WHOLE) as u32
     }
 
-    /// How many instances may exist during an update of `n`: `floor(n * (1 + maximumOverCapacity))`, and one more
-    /// where that would leave no room to move (minimum health of all and no over-capacity).
+    /// Returns the maximum count when updating `n` instances: `floor(n * (1 + maximumOverCapacity))`, plus one if the
+    /// update could not progress otherwise.
     pub fn max_running(self, n: u32) -> u32 {
         let max = (u64::from(n) * (Self::WHOLE + u64::from(self.max_over_ppm)) / Self::WHOLE) as u32;
         if max <= self.min_healthy(n) { max.max(self.min_healthy(n)) + 1 } else { max }
     }
 }
 
-/// Which instances go first when there are too many.
+/// Which instances stop first when scaling down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum KillSelection {
     /// The latest launched.
@@ -365,38 +363,38 @@ pub enum KillSelection {
     OldestFirst,
 }
 
-/// What happens to instances of a node that was lost.
+/// How instances on a lost node are handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Unreachable {
     /// They are never replaced; they count until the node is back.
     Disabled,
     /// They are replaced after a while.
     After {
-        /// From the loss of the node to the replacement, milliseconds.
+        /// Milliseconds from node loss to replacement.
         inactive_ms: u64,
-        /// From the loss of the node to forgetting the instance, milliseconds.
+        /// Milliseconds from node loss to expunging the instance.
         expunge_ms: u64,
     },
 }
 
-/// How long launches of an app wait after failures (RAML `App.backoffSeconds`); replicated, so that a new leader keeps it.
+/// An app's launch backoff (RAML `App.backoffSeconds`). It is replicated, so it survives leader changes.
 ///
-/// The delay counts from the launch of the instance that failed, not from its end: one that lived longer than its
-/// delay is replaced at once, one that ends at the start waits the whole delay.
+/// The delay counts from the failed instance's launch, not its exit. An instance that outlived the delay is replaced
+/// immediately.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Backoff {
-    /// Failures in a row.
+    /// Consecutive failures.
     pub failures: u32,
-    /// The present delay, milliseconds; 0 without failures.
+    /// The current delay in milliseconds, or 0 without failures.
     pub delay_ms: u64,
-    /// No launch before this moment.
+    /// The earliest time for the next launch.
     pub until: Moment,
     /// When the last failure was seen.
     pub failed_at: Moment,
 }
 
 impl Backoff {
-    /// The delay after one more failure, seen `now`, of an instance launched at `launched`.
+    /// Returns the backoff after a failure at `now` of an instance launched at `launched`.
     #[must_use]
     pub fn after_failure(self, policy: &Policy, launched: Moment, now: Moment) -> Self {
         let quiet = now.since_ms(self.failed_at) > self.delay_ms.saturating_add(policy.backoff_max_ms);
@@ -407,14 +405,14 @@ impl Backoff {
         Self { failures, delay_ms, until: self.until.max(launched.plus_ms(delay_ms)), failed_at: now }
     }
 
-    /// Whether a failure, seen `now`, says nothing that the one before has not said: the instance was launched before that
-    /// one was seen, so it is no other try, and it had lived for longer than the delay. Such are the others that a machine
-    /// or an engine takes with it, or a service that all of them need.
+    /// Returns whether a failure belongs to the same incident as the previous one: the instance was launched before
+    /// that failure and outlived the delay. This happens when a host, Docker daemon or shared dependency takes down
+    /// several instances.
     pub fn is_told(&self, launched: Moment, now: Moment) -> bool {
         self.failures > 0 && launched <= self.failed_at && now.since_ms(launched) > self.delay_ms
     }
 
-    /// Whether an instance has lived for longer than the present delay, and than the first.
+    /// Returns whether an instance outlived both the current and the initial delay.
     pub fn is_outlived(&self, policy: &Policy, launched: Moment, now: Moment) -> bool {
         now.since_ms(launched) > self.delay_ms.max(policy.backoff_ms)
     }
@@ -423,39 +421,39 @@ impl Backoff {
 /// How an instance failed; Marathon's `lastTaskFailure`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failure {
-    /// Which instance.
+    /// The instance.
     pub instance: InstanceId,
     /// Where it ran.
     pub node: NodeId,
     /// How it ended.
     pub kind: EndKind,
-    /// The container's exit code, where it had one.
+    /// The container's exit code, if any.
     #[serde(default)]
     pub exit_code: Option<i64>,
-    /// Why, for people.
+    /// The error message.
     pub message: String,
-    /// When the cluster learnt of it.
+    /// When the cluster recorded it.
     pub at: Timestamp,
-    /// The app's version it was launched for.
+    /// The app version that it was launched with.
     pub version: Version,
-    /// What it left behind; absent until its agent has it safe.
+    /// Its diagnostics, once the agent has saved them.
     #[serde(default)]
     pub evidence: Option<Arc<Evidence>>,
 }
 
 impl App {
-    /// What it is from now on has not failed yet.
+    /// Clears the backoff and failure history.
     pub fn begin_anew(&mut self) {
         self.backoff = Backoff::default();
         self.standing.begin_anew();
     }
 
-    /// The definition that is wanted; none once it is being removed.
+    /// Returns the desired definition, or `None` if the app is being removed.
     pub fn wanted(&self) -> Option<&AppSpec> {
         (!self.removing).then_some(&self.current.spec)
     }
 
-    /// The wanted version is brought by another deployment from now on.
+    /// Attributes the desired version to another deployment.
     pub fn take_over(&mut self, by: &Arrival) {
         if let Some(arrival) = Arc::make_mut(&mut self.arrivals).get_mut(&self.current.version) {
             (arrival.deployment, arrival.failed) = (by.deployment, None);
@@ -471,7 +469,7 @@ impl App {
         }
     }
 
-    /// The same with one copy of what its versions have in common; of one that was just decoded.
+    /// Returns a copy whose versions share their equal parts. Used after decoding.
     #[must_use]
     pub fn sharing(&self) -> Self {
         let mut app = self.clone();
@@ -492,19 +490,19 @@ impl App {
 }
 
 impl AppSpec {
-    /// Shares what is equal in the other's definition from now on.
+    /// Shares the memory of parts that are equal in `other`.
     pub fn share(&mut self, other: &Self) {
         self.run.share(&other.run);
         self.policy.share(&other.policy);
     }
 
-    /// Whether all but the number of instances is known to be the same without a look at it.
+    /// Returns whether everything but the instance count is shared with `other`, by pointer comparison.
     pub fn shares_all(&self, other: &Self) -> bool {
         self.run.is(&other.run) && self.policy.is(&other.policy) && self.id == other.id
     }
 
-    /// The health check's port of an instance with these host ports, as seen from the agent: the mapped host port,
-    /// or the container's own where none is mapped. `None` for checks without a port, or one that does not exist.
+    /// Returns the port that the agent probes for a health check: the host port if mapped, or else the container port.
+    /// Returns `None` if the check has no valid port.
     pub fn check_port(&self, check: &HealthCheck, host_ports: &[u16]) -> Option<CheckTarget> {
         let (HealthKind::Http { port, .. } | HealthKind::Tcp { port }) = &check.kind else { return None };
         match *port {
@@ -516,7 +514,7 @@ impl AppSpec {
         }
     }
 
-    /// Where the app's port of this name is reached from the agent, for an instance with these host ports.
+    /// Returns the port that the agent probes for a readiness check.
     pub fn readiness_port(&self, check: &ReadinessCheck, host_ports: &[u16]) -> Option<CheckTarget> {
         let named = self.run.ports.iter().position(|it| it.name.as_deref() == Some(check.port_name.as_str()));
         self.port_target(named?, host_ports)
@@ -529,12 +527,12 @@ impl AppSpec {
         })
     }
 
-    /// Whether an instance's data stays on its node when it ends, and its successor must go there.
+    /// Returns whether the app has persistent volumes, which tie replacements to a node.
     pub fn is_resident(&self) -> bool {
         self.run.volumes.iter().any(|it| matches!(it, Volume::Persistent(_)))
     }
 
-    /// The host port that an instance with these `host_ports` has for the app's `n`-th port, if that one has any.
+    /// Returns the host port of the app's `n`th port, if it has one.
     pub fn host_port(&self, n: usize, host_ports: &[u16]) -> Option<u16> {
         let port = self.run.ports.get(n)?;
         if port.host_port == WantedHostPort::None {
@@ -544,9 +542,8 @@ impl AppSpec {
         host_ports.get(before).copied()
     }
 
-    /// The port that the app's `n`-th one is inside of the container, for an instance with these host ports. One of
-    /// number 0 is that of its host port; without one it is any that no other of the app's ports has, which is enough
-    /// where each container has an address of its own.
+    /// Returns the container port of the app's `n`th port. Port 0 means the host port or, without one, any port that
+    /// the app does not use otherwise, which suffices because the container has its own address.
     pub fn port_inside(&self, n: usize, host_ports: &[u16]) -> Option<u16> {
         let port = self.run.ports.get(n)?;
         if self.run.network == Network::Host {
@@ -563,11 +560,10 @@ impl AppSpec {
     }
 }
 
-/// Ports inside that nobody chose are numbered from here on: whoever may not be root can listen on them, as on
-/// Marathon's.
+/// The first automatically assigned container port. As in Marathon, non-root processes can bind it.
 const FIRST_FREE_PORT: u16 = 1025;
 
-/// Where a probe connects to.
+/// The target of a probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CheckTarget {
     /// A port of the node.

@@ -1,17 +1,17 @@
-//! Where a version comes from: who asked for it, of which commit and build, and how its deployment ended.
+//! The origin of a version: its requester, commit and build, and the outcome of its deployment.
 
 use super::{DeploymentId, Moment, Outcome, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
 
-/// Who asked for something, as it is kept with what came of it.
+/// The caller that requested a change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Asker {
-    /// Who they say they are; empty where they say nothing.
+    /// The caller's stated name, or empty.
     #[serde(default)]
     pub name: String,
-    /// Where they asked from; empty for the control plane itself.
+    /// The caller's address. Empty for the control plane.
     #[serde(default)]
     pub address: String,
 }
@@ -27,13 +27,13 @@ impl fmt::Display for Asker {
     }
 }
 
-/// What a change was made of, as whoever asked for it says. Nothing is decided by it.
+/// The source of a change, as stated by the caller. Informational only.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Provenance {
-    /// Who asked.
+    /// The caller.
     #[serde(default)]
     pub by: Asker,
-    /// Why, in their words; empty where they say nothing.
+    /// The caller's comment, or empty.
     #[serde(default)]
     pub comment: String,
     /// The commit.
@@ -42,21 +42,21 @@ pub struct Provenance {
     /// The build.
     #[serde(default)]
     pub ci: Build,
-    /// The release that it brings, such as `/pay/1.4.0`; empty: none.
+    /// The release deployed, such as `/pay/1.4.0`, or empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub release: String,
-    /// The environment of the app file that it is for, such as `production`; empty where nobody says it.
+    /// The app file's environment, such as `production`, or empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub environment: String,
-    /// For how long it had waited for what others held, milliseconds.
+    /// Milliseconds spent waiting for locks and other deployments.
     #[serde(default, skip_serializing_if = "crate::is_none_yet")]
     pub waited_ms: u64,
 }
 
-/// A commit, as far as it is known; what is not is empty.
+/// A commit. Unknown fields are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Commit {
-    /// Its name.
+    /// Its hash.
     #[serde(default)]
     pub sha: String,
     /// The branch or tag that was built.
@@ -73,46 +73,46 @@ pub struct Commit {
     pub repo: String,
 }
 
-/// A build in a CI, as far as it is known; what is not is empty.
+/// A CI build. Unknown fields are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Build {
-    /// Where it is shown.
+    /// Its URL.
     #[serde(default)]
     pub url: String,
     /// Its number or name.
     #[serde(default)]
     pub build: String,
-    /// Who made the CI begin.
+    /// The user who triggered it.
     #[serde(default)]
     pub actor: String,
 }
 
-/// How a version came to its app. Kept as long as the version is, also when its deployment is forgotten.
+/// How a version was deployed. Retained as long as the version, even after the deployment is pruned.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Arrival {
-    /// The deployment that brings it: of several that took over from each other, the last.
+    /// The last deployment responsible for it.
     pub deployment: DeploymentId,
-    /// What it was made of.
+    /// The source of the change.
     pub provenance: Arc<Provenance>,
-    /// How it ended for this app, if not well; absent also while it is under way.
+    /// Set if the deployment ended unsuccessfully for this app.
     pub failed: Option<Failing>,
 }
 
-/// How a deployment ended for an app that did not get what it was to get, or did not keep it.
+/// How a deployment ended unsuccessfully for an app.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Failing {
-    /// It failed, and what it had done stays.
+    /// It failed and was not rolled back.
     Failed,
-    /// It was taken back, by a user or because it failed.
+    /// It was rolled back, manually or automatically.
     RolledBack,
     /// A later change took over.
     Superseded,
-    /// A user ended it where it stood.
+    /// A user cancelled it.
     Cancelled,
 }
 
 impl Failing {
-    /// What an outcome means for an app that the deployment was not done with; none if it ended well.
+    /// Classifies an outcome for an unfinished app. Returns `None` on success.
     pub const fn of(outcome: &Outcome) -> Option<Self> {
         Some(match outcome {
             Outcome::Succeeded => return None,
@@ -124,13 +124,13 @@ impl Failing {
     }
 }
 
-/// Since when a deployment does nothing, and by whose wish.
+/// Records who paused a deployment, and when.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pause {
-    /// Who wished it.
+    /// The user who paused it.
     pub by: Asker,
-    /// When.
+    /// The wall-clock time.
     pub at: Timestamp,
-    /// The same, to count by.
+    /// The cluster time.
     pub since: Moment,
 }

@@ -1,10 +1,9 @@
-//! Instances as services in Consul: what should be registered with a node's Consul agent, and what is to change
-//! there. `docs/consul.md` says the same in words.
+//! Computes the Consul registrations for instances and the changes needed at a node's Consul agent. See
+//! `docs/consul.md`.
 //!
-//! Every entry that Ekiden writes carries its cluster and its agent as metadata; entries without them, or of another
-//! cluster, are not ours and never touched (INV-C3). The node's name is there for people: a renamed node's entries
-//! follow. Entries of another agent of the cluster, which shares the Consul agent or did so, are left to that one, unless
-//! the cluster says that it is none of its own any more: then nobody else would ever delete them.
+//! Each registration carries its cluster and agent as metadata. Registrations without it, or from another cluster, are
+//! never touched. The node name is informational and follows renames. Registrations of another agent that shares the
+//! Consul agent are left alone, unless that agent has left the cluster and nothing else would delete them.
 
 use crate::{AppId, AppSpec, ClusterId, InstanceId, NodeId, PortSpec, Version, WantedHostPort};
 use serde::{Deserialize, Serialize};
@@ -14,47 +13,47 @@ use std::collections::{BTreeMap, BTreeSet};
 pub const META_CLUSTER: &str = "ekiden-cluster";
 /// Metadata key: the name of the node whose agent registered an entry.
 pub const META_NODE: &str = "ekiden-node";
-/// Metadata key: the identity of that agent, which stays when the node is renamed.
+/// Metadata key: the agent's identity, which survives node renames.
 pub const META_AGENT: &str = "ekiden-agent";
 /// Metadata key: the app's path.
 pub const META_APP: &str = "ekiden-app";
 /// Metadata key: the instance.
 pub const META_INSTANCE: &str = "ekiden-instance";
-/// Metadata key: the app's version that the instance was launched for.
+/// Metadata key: the app version that the instance was launched with.
 pub const META_VERSION: &str = "ekiden-version";
-/// Metadata key: the generation of assignments at which the entry's content was decided.
+/// Metadata key: the assignment generation that the entry is based on.
 pub const META_REV: &str = "ekiden-rev";
-/// Differs each time that an entry is written once more, for Consul's agents tell nobody of one that is as it was. Nobody reads it.
+/// Metadata key: changed on each rewrite, because Consul agents do not propagate unchanged entries. Never read.
 pub const META_AGAIN: &str = "ekiden-again";
 
-/// The label, of an app or a port, and the environment variable that name the service.
+/// The app or port label that names the service.
 pub const LABEL: &str = "consul";
 pub const NAME_OVERRIDE: &str = "CONSUL_SERVICE_NAME";
 
-/// No DNS label is longer (RFC 1035 §2.3.4).
+/// Maximum length of a DNS label (RFC 1035 §2.3.4).
 const MAX_NAME_BYTES: usize = 63;
 
-/// So many other writers an agent tells of at once; what is more comes to light when these are gone.
+/// Maximum number of other writers reported at once. Further ones appear as these are removed.
 pub const MAX_WRITERS: usize = 256;
 
-/// One entry of a Consul agent.
+/// A service registration at a Consul agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Service {
-    /// Names the entry on its Consul agent: the instance's id, and `-2`, `-3`… for further ports.
+    /// The service ID: the instance ID, with `-2`, `-3` and so on for further ports.
     pub id: String,
-    /// What is resolved: `<name>.service.consul`.
+    /// The service name, resolved as `<name>.service.consul`.
     pub name: String,
     /// Sorted, without duplicates.
     pub tags: Vec<String>,
-    /// Host name or address under which the port is reached.
+    /// The host name or address at which the port is reachable.
     pub address: String,
     /// The port; 0 for an instance without ports.
     pub port: u16,
-    /// Who registered the entry, and for what.
+    /// Metadata that identifies the owner and the instance.
     pub meta: BTreeMap<String, String>,
 }
 
-/// An instance that should be found, as its agent knows it.
+/// An instance to register.
 #[derive(Clone, Copy, Debug)]
 pub struct Subject<'a> {
     /// Its cluster.
@@ -65,62 +64,62 @@ pub struct Subject<'a> {
     pub agent: u64,
     /// Host name or address of the node.
     pub address: &'a str,
-    /// Which one.
+    /// The instance.
     pub instance: InstanceId,
     /// Its app.
     pub app: &'a AppId,
-    /// The app's version it was launched for.
+    /// The app version that it was launched with.
     pub version: Version,
-    /// Its host ports, in the order of the app's ports that want one.
+    /// Its host ports, in the order of the app's ports that need one.
     pub ports: &'a [u16],
-    /// What it runs, and the wanted labels.
+    /// Its run spec, with the desired version's labels.
     pub spec: &'a AppSpec,
-    /// The generation of assignments at which this was decided.
+    /// The assignment generation that this is based on.
     pub rev: u64,
 }
 
-/// Whose entries are looked at.
+/// The agent whose registrations are reconciled.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Owner {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The name of the agent's node: entries of earlier versions have no other sign.
+    /// The node name, which is the only owner mark on entries from older versions.
     pub node: NodeId,
     /// The agent's identity.
     pub agent: u64,
 }
 
-/// Who wrote an entry.
+/// The agent that wrote an entry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Writer {
     /// The agent with this identity.
     Agent(u64),
-    /// The agent of a node of this name: entries of earlier versions say no more.
+    /// The agent of the named node. Used for entries from older versions.
     Named(NodeId),
 }
 
-/// Writers that are none of the cluster's agents any more.
+/// Writers that are no longer agents of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gone {
-    /// The log index at which that was so: entries that were decided later say otherwise.
+    /// The log index at which this was true. It does not apply to newer entries.
     pub as_of: u64,
-    /// Which ones.
+    /// The departed writers.
     pub writers: BTreeSet<Writer>,
 }
 
-/// What an agent wants of its Consul agent.
+/// The desired state of a node's Consul agent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Wish {
-    /// What shall be registered, by entry id.
+    /// The services to register, by ID.
     pub services: BTreeMap<String, Service>,
-    /// Instances of which too little is known to say: their entries, if there are any, stay as they are.
+    /// Instances in an unknown state, whose existing entries are left unchanged.
     pub keep: BTreeSet<InstanceId>,
-    /// Whose entries nobody else deletes any more.
+    /// Departed writers whose entries this agent must delete.
     pub gone: Gone,
 }
 
-/// What is to change at a Consul agent. Entries that replace others come first, so that no name is ever without one
-/// while there is any (INV-C6).
+/// The changes to make at a Consul agent. Register before deregistering, so that a service with instances is never
+/// empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Difference {
     /// Entries to write.
@@ -130,14 +129,14 @@ pub struct Difference {
 }
 
 impl Difference {
-    /// Whether nothing is to change.
+    /// Returns whether there are no changes.
     pub const fn is_empty(&self) -> bool {
         self.register.is_empty() && self.deregister.is_empty()
     }
 }
 
-/// The entries of an instance: one for its first port, one for each further port that has a name or a label `consul`;
-/// one with port 0 where it has none; none at all if the app's label `consul` is `false`.
+/// Returns an instance's registrations: one for its first port and one for each further port with a name or a `consul`
+/// label. An instance without ports gets one with port 0. There are none if the app's `consul` label is `false`.
 pub fn services(subject: &Subject<'_>) -> Vec<Service> {
     let labels = &subject.spec.policy.labels;
     if labels.get(LABEL).is_some_and(|it| it == "false") {
@@ -159,10 +158,10 @@ pub fn services(subject: &Subject<'_>) -> Vec<Service> {
     services
 }
 
-/// Compares what an agent wants with what is registered.
+/// Computes the changes from the registered to the desired services.
 ///
-/// Only entries of this owner are looked at, and to be deleted those of writers that are gone. One that was decided at a
-/// later generation than `generation` is left alone: whoever wrote it knew more (INV-C2).
+/// Only the owner's entries are changed, and those of departed writers deleted. An entry newer than `generation` is
+/// left alone, because its writer had more recent information.
 pub fn diff(wish: &Wish, registered: &[Service], owner: &Owner, generation: u64) -> Difference {
     let ours: BTreeMap<&str, &Service> =
         registered.iter().filter(|it| it.is_of(owner)).map(|it| (it.id.as_str(), it)).collect();
@@ -185,7 +184,7 @@ pub fn diff(wish: &Wish, registered: &[Service], owner: &Owner, generation: u64)
     Difference { register: register.cloned().collect(), deregister }
 }
 
-/// Who else of the cluster has written entries.
+/// Returns the cluster's other agents that have written entries.
 pub fn other_writers(registered: &[Service], owner: &Owner) -> BTreeSet<Writer> {
     let writers = registered.iter().filter_map(|it| it.writer(owner.cluster)).filter(|it| !owner.is(it));
     let writers: BTreeSet<Writer> = writers.collect();
@@ -193,7 +192,7 @@ pub fn other_writers(registered: &[Service], owner: &Owner) -> BTreeSet<Writer> 
 }
 
 impl Owner {
-    /// Whether this is who wrote it, whatever its node was called then.
+    /// Returns whether `writer` is this owner, even if its node was renamed.
     fn is(&self, writer: &Writer) -> bool {
         match writer {
             Writer::Agent(agent) => *agent == self.agent,
@@ -203,18 +202,18 @@ impl Owner {
 }
 
 impl Service {
-    /// Whether this agent of this cluster wrote the entry, whatever its node was called then.
+    /// Returns whether `owner` wrote the entry, even if its node was renamed.
     pub fn is_of(&self, owner: &Owner) -> bool {
         self.writer(owner.cluster).is_some_and(|it| owner.is(&it))
     }
 
-    /// Which agent of this cluster wrote the entry, if one did.
+    /// Returns the agent of this cluster that wrote the entry, if any.
     fn writer(&self, cluster: ClusterId) -> Option<Writer> {
         if *self.meta.get(META_CLUSTER)? != cluster.to_string() {
             return None;
         }
         match self.meta.get(META_AGENT) {
-            // What has another form no agent has written.
+            // Agents write only the canonical form.
             Some(agent) => {
                 u64::from_str_radix(agent, 16).ok().filter(|it| agent_text(*it) == *agent).map(Writer::Agent)
             }
@@ -222,17 +221,17 @@ impl Service {
         }
     }
 
-    /// The instance that the entry is about.
+    /// Returns the entry's instance.
     pub fn instance(&self) -> Option<InstanceId> {
         self.meta.get(META_INSTANCE)?.parse().ok()
     }
 
-    /// The generation at which the entry was decided; 0 if it does not say.
+    /// Returns the entry's assignment generation, or 0 if it has none.
     pub fn rev(&self) -> u64 {
         self.meta.get(META_REV).and_then(|it| it.parse().ok()).unwrap_or(0)
     }
 
-    /// Whether both say the same, decided whenever.
+    /// Returns whether two entries are equal apart from their revision metadata.
     pub fn says(&self, other: &Self) -> bool {
         (&self.name, &self.tags, &self.address, self.port) == (&other.name, &other.tags, &other.address, other.port)
             && self.lasting_meta().eq(other.lasting_meta())
@@ -243,7 +242,7 @@ impl Service {
     }
 }
 
-/// The names under which an app of this definition is found, if it is at all.
+/// Returns the service names that an app registers.
 pub fn service_names(spec: &AppSpec) -> BTreeSet<String> {
     if is_hidden(spec) {
         return BTreeSet::new();
@@ -256,12 +255,12 @@ pub fn service_names(spec: &AppSpec) -> BTreeSet<String> {
     ports.filter_map(|(n, port)| port_name(&app_name, n, port)).collect()
 }
 
-/// Whether an app is found under no name: it does not want to, or runs to its end and serves nobody.
+/// Returns whether an app is not registered, because it opts out or is a job.
 fn is_hidden(spec: &AppSpec) -> bool {
     spec.policy.is_job() || spec.policy.labels.get(LABEL).is_some_and(|it| it == "false")
 }
 
-/// Under which name the first port of an app is found, and which port of its node that is; none if it is not found at all.
+/// Returns the service name and host port of an app's first registered port, if any.
 pub fn first_service(spec: &AppSpec) -> Option<(String, WantedHostPort)> {
     if is_hidden(spec) {
         return None;
@@ -274,7 +273,7 @@ pub fn first_service(spec: &AppSpec) -> Option<(String, WantedHostPort)> {
     ports.find_map(|(n, port)| Some((port_name(&app_name, n, port)?, port.host_port)))
 }
 
-/// The name of the app's service: label `consul`, label or environment variable `CONSUL_SERVICE_NAME`, or its path.
+/// Returns the app's service name, from the `consul` label, the `CONSUL_SERVICE_NAME` label or variable, or its path.
 fn service_name(app: &AppId, spec: &AppSpec) -> String {
     let labels = &spec.policy.labels;
     let given = labels.get(LABEL).filter(|it| !matches!(it.as_str(), "" | "true" | "tag"));
@@ -285,7 +284,7 @@ fn service_name(app: &AppId, spec: &AppSpec) -> String {
     }
 }
 
-/// The name under which the `n`-th port is found; `None` if it is not.
+/// Returns the service name of the `n`th port, or `None` if it is not registered.
 fn port_name(app_name: &str, n: usize, port: &PortSpec) -> Option<String> {
     let named = || port.name.as_ref().map(|it| dns_label(&format!("{app_name}-{it}")));
     match port.labels.get(LABEL).map(String::as_str) {
@@ -326,13 +325,13 @@ fn service(
     }
 }
 
-/// An agent's identity, as labels and metadata have it.
+/// Formats an agent's identity for labels and metadata.
 pub fn agent_text(agent: u64) -> String {
     format!("{agent:016x}")
 }
 
-/// A text as one DNS label: letters in lower case, digits, single `-` inside, at most 63 characters. A longer one is
-/// cut and ends in a number made of all of it, so that two long names stay two.
+/// Converts `text` to a DNS label: lowercase letters, digits and single inner hyphens, at most 63 characters. A longer
+/// label is truncated and given a hash suffix to keep it unique.
 pub fn dns_label(text: &str) -> String {
     let mut label = String::with_capacity(text.len());
     for char in text.chars() {
@@ -384,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_says_where_the_instance_is_and_whose_it_is() {
+    fn entry_has_address_and_owner() {
         let mut spec = testing::app("/pay/api", 1);
         spec.policy.labels.insert("urlprefix-/pay".into(), "tag".into());
         spec.policy.labels.insert("team".into(), "pay".into());
@@ -409,7 +408,7 @@ mod tests {
     }
 
     #[test]
-    fn services_are_named_as_users_of_marathon_expect() {
+    fn service_names_follow_marathon_conventions() {
         let long = format!("/{}/{}", "a".repeat(40), "b".repeat(40));
         for (id, label, env, expect) in [
             ("/pay/api", None, None, "api-pay"),
@@ -433,7 +432,7 @@ mod tests {
     }
 
     #[test]
-    fn each_port_that_is_to_be_found_has_an_entry() {
+    fn registers_each_discoverable_port() {
         let found = |labels: &[(&str, &str)], edit: fn(&mut AppSpec), ports: &[u16]| {
             let mut spec = testing::app("/web", ports.len());
             spec.policy.labels.extend(labels.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())));
@@ -456,13 +455,13 @@ mod tests {
         };
         assert_eq!(found(&[], hide, &[1]), []);
         assert_eq!(found(&[("consul", "false")], leave, &[1]), []);
-        assert_eq!(found(&[], leave, &[]), [entry("web", 0)], "an instance without ports is found by address");
+        assert_eq!(found(&[], leave, &[]), [entry("web", 0)], "an instance without ports is registered by address");
         let inside: fn(&mut AppSpec) = |it| it.run.ports[0].host_port = WantedHostPort::None;
-        assert_eq!(found(&[], inside, &[1]), [], "a port that the node does not have cannot be reached");
+        assert_eq!(found(&[], inside, &[1]), [], "a port without a host port is unreachable");
     }
 
     #[test]
-    fn a_pod_is_found_by_its_endpoints() {
+    fn registers_pod_endpoints() {
         let mut spec = testing::app("/pay/pod", 3);
         for (port, name) in spec.run.ports.iter_mut().zip(["http", "admin", "inner"]) {
             port.name = Some(name.to_owned());
@@ -474,7 +473,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_differs_is_written_and_only_what_is_ours_is_deleted() {
+    fn writes_only_differences_and_deletes_only_own_entries() {
         let owner = Owner { cluster: CLUSTER, node: NodeId::new("n1"), agent: 0xa1 };
         let mut spec = testing::app("/web", 1);
         let wanted = entries(&spec, &[31_001]).remove(0);
@@ -510,15 +509,15 @@ mod tests {
         for (what, registered, expect) in [
             ("absent", vec![], write.clone()),
             ("there", vec![same.clone()], nothing.clone()),
-            ("changed by hand", vec![changed.clone()], write.clone()),
-            ("decided later by someone who knew more", vec![newer], nothing.clone()),
-            ("of a renamed node", vec![of_other_name], write.clone()),
-            ("of another agent", vec![same.clone(), of_other(META_AGENT, "00000000000000a2")], nothing.clone()),
-            ("of another agent of this name", vec![of_namesake], write.clone()),
-            ("of this node, before agents signed", vec![unsigned.clone()], write.clone()),
-            ("of another cluster", vec![same.clone(), of_other(META_CLUSTER, "0000000000ff")], nothing.clone()),
+            ("changed manually", vec![changed.clone()], write.clone()),
+            ("newer generation", vec![newer], nothing.clone()),
+            ("from a renamed node", vec![of_other_name], write.clone()),
+            ("from another agent", vec![same.clone(), of_other(META_AGENT, "00000000000000a2")], nothing.clone()),
+            ("from another agent with the same node name", vec![of_namesake], write.clone()),
+            ("from this node, without agent metadata", vec![unsigned.clone()], write.clone()),
+            ("from another cluster", vec![same.clone(), of_other(META_CLUSTER, "0000000000ff")], nothing.clone()),
             (
-                "of nobody",
+                "without an owner",
                 vec![same.clone(), Service { id: "db".into(), meta: BTreeMap::new(), ..wanted.clone() }],
                 nothing.clone(),
             ),
@@ -531,11 +530,11 @@ mod tests {
             assert_eq!(diff(&wish, &registered, &owner, 6), expect, "{what}");
         }
         let unsure = Wish { keep: BTreeSet::from([instance(9)]), ..wish };
-        assert_eq!(diff(&unsure, &[same, stale], &owner, 6), nothing, "kept while nothing is known of it");
+        assert_eq!(diff(&unsure, &[same, stale], &owner, 6), nothing, "kept while its state is unknown");
     }
 
     #[test]
-    fn what_an_agent_left_that_is_gone_is_deleted_by_whoever_shares_its_consul() {
+    fn deletes_entries_of_departed_agent_on_shared_consul() {
         let owner = Owner { cluster: CLUSTER, node: NodeId::new("n1"), agent: 0xa1 };
         let spec = testing::app("/web", 1);
         let own = entries(&spec, &[31_001]).remove(0);
@@ -572,14 +571,14 @@ mod tests {
             difference.deregister
         };
         let mut wish = Wish { services, gone: gone(&[]), ..Wish::default() };
-        assert_eq!(deleted(&wish), [""; 0], "as long as nobody says that they are gone");
+        assert_eq!(deleted(&wish), [""; 0], "no writer is reported gone");
         wish.gone = gone(&[Writer::Agent(0xa2), named("before")]);
-        assert_eq!(deleted(&wish), ["forgotten", "earlier-name"], "but not what was decided later");
+        assert_eq!(deleted(&wish), ["forgotten", "earlier-name"], "newer entries are kept");
         wish.gone = gone(&[Writer::Agent(0xa1), named("n1")]);
-        assert_eq!(deleted(&wish), [""; 0], "whoever is told that it is gone itself knows better");
+        assert_eq!(deleted(&wish), [""; 0], "an agent never treats itself as gone");
         wish.gone = gone(&[Writer::Agent(0xa2)]);
         wish.keep = BTreeSet::from([instance(9)]);
-        assert_eq!(deleted(&wish), [""; 0], "nothing is known of the instance yet");
+        assert_eq!(deleted(&wish), [""; 0], "the instance's state is still unknown");
     }
 
     fn with(mut meta: BTreeMap<String, String>, (key, value): (String, String)) -> BTreeMap<String, String> {

@@ -1,17 +1,17 @@
-//! What members have said of their states.
+//! State checksums reported by servers.
 
 use super::{Moment, Sum};
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
-/// What members say of their states after one entry.
+/// The servers' state checksums at one entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Comparison {
-    /// The entry; 0: there was none yet.
+    /// The entry's index, or 0 before the first comparison.
     pub index: u64,
     /// When it was written.
     pub asked: Moment,
-    /// The sum of the state right after it, by member.
+    /// The checksum after that entry, by server.
     pub sums: OrdMap<u64, Sum>,
 }
 

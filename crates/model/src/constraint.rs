@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 pub struct Constraint {
     /// `hostname` (or `@hostname`): the node's name; otherwise the name of a node's attribute.
     pub field: String,
-    /// What must hold of the field.
+    /// The condition on the field.
     pub operator: Operator,
-    /// The operator's argument, where it takes one.
+    /// The operator's argument, if any.
     pub value: Option<String>,
 }
 
-/// What must hold of a constraint's field.
+/// A constraint's operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Operator {
     /// No two instances share a value.
@@ -22,18 +22,18 @@ pub enum Operator {
     Cluster,
     /// Instances are spread evenly over the values.
     GroupBy,
-    /// The value matches the regular expression, whole.
+    /// The whole value matches the regular expression.
     Like,
     /// The value does not match the regular expression, or there is none.
     Unlike,
-    /// At most so many instances share a value.
+    /// At most the given number of instances share a value.
     MaxPer,
     /// The value equals the given one.
     Is,
 }
 
 impl Constraint {
-    /// What LIKE and UNLIKE describe values by.
+    /// Returns the regular expression of a LIKE or UNLIKE constraint.
     pub fn pattern(&self) -> Option<&str> {
         matches!(self.operator, Operator::Like | Operator::Unlike).then(|| self.value.as_deref().unwrap_or_default())
     }
@@ -47,7 +47,7 @@ impl Constraint {
         }
     }
 
-    /// Whether it is about the nodes' names.
+    /// Returns whether the field is the node name.
     pub fn is_by_name(&self) -> bool {
         matches!(&*self.field, "hostname" | "@hostname")
     }

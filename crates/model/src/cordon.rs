@@ -1,36 +1,36 @@
-//! Nodes that somebody has closed: nothing new is placed there, and what is there may have to go.
+//! Cordons, which stop placement on a node and optionally drain it.
 
 use super::{Moment, Timestamp};
 use serde::{Deserialize, Serialize};
 
-/// A node's closure by a user, beside whatever its agent says of it.
+/// A cordon set by a user, independent of the node's health.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cordon {
-    /// Its instances move to other nodes, as far as they can.
+    /// Its instances move to other nodes if they can.
     pub drains: bool,
-    /// Who closed it.
+    /// The user who set it.
     pub by: String,
-    /// Why; empty: nobody said.
+    /// The reason, or empty.
     pub reason: String,
-    /// Since when, for people.
+    /// When it was set.
     pub since: Timestamp,
-    /// When it opens by itself; absent: when somebody opens it.
+    /// When it expires, if ever.
     pub until: Option<Moment>,
 }
 
-/// What whoever closes a node says of it.
+/// The options for a cordon.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CordonTerms {
-    /// Whether its instances are to move away.
+    /// Whether to drain the node.
     pub drains: bool,
-    /// Why; empty: nobody says.
+    /// The reason, or empty.
     pub reason: String,
-    /// For how long, milliseconds; absent: until somebody opens it.
+    /// The TTL in milliseconds, if any.
     pub for_ms: Option<u64>,
 }
 
 impl Cordon {
-    /// In words, after the name of the node.
+    /// Describes the cordon, in a phrase that follows the node's name.
     pub fn told(&self) -> String {
         let what = if self.drains { "is drained" } else { "is cordoned" };
         let why = if self.reason.is_empty() { String::new() } else { format!(": {}", self.reason) };

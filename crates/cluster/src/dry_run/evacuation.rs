@@ -1,4 +1,4 @@
-//! What would become of the instances of a node that is drained: the real plans, played on a copy of the cluster.
+//! Dry runs of a node drain, using the real planner on a copy of the state.
 
 use crate::command::{Command, Principal, Rejected};
 use crate::dry_run::rehearsal::Rehearsal;
@@ -8,44 +8,45 @@ use crate::state::State;
 use model::{AppId, CordonTerms, Instance, Moment, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A rehearsal ends after so many plans: one instance after the other takes some for each.
+/// Maximum number of plans in a dry run. Each moved instance takes several.
 const PLANS_MAX: usize = 2_000;
 
-/// What becomes of a node's instances, app by app.
+/// The predicted effect of draining a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Evacuation {
-    /// Where successors of those that go are started, and how many.
+    /// The number of replacements per app and destination node.
     pub moves: BTreeMap<AppId, BTreeMap<NodeId, u32>>,
-    /// What stays.
+    /// The instances that cannot move.
     pub stays: Vec<Stay>,
 }
 
-/// Instances of an app that cannot go.
+/// Instances of an app that cannot move.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stay {
-    /// Which app.
+    /// The app.
     pub app: AppId,
-    /// So many.
+    /// The number of instances.
     pub n: u32,
-    /// Why.
+    /// The reason.
     pub why: Why,
 }
 
-/// Why instances cannot go.
+/// Why instances cannot move.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Why {
     /// Their volumes are on the node.
     Volume,
-    /// It is a job, and ends by itself.
+    /// They belong to a job and will finish on their own.
     Job,
-    /// No other node takes a successor: why not, node by node, and the smallest changes of the app that would help.
+    /// No other node accepts a replacement. Contains the reasons per node and the smallest app changes that would help.
     NoPlace(Box<Waiting>, Vec<Remedy>),
 }
 
-/// Says what draining a node would do to what is on it now; of one that is drained already, what is left to be done.
+/// Predicts the effect of draining a node, or the remaining work if it is already draining.
 ///
 /// # Errors
-/// There is no such node.
+///
+/// Fails if the node does not exist.
 pub fn evacuate(state: &State, node: &NodeId, now: Moment) -> Result<Evacuation, Rejected> {
     let is_there = |it: &&std::sync::Arc<Instance>| it.is_wanted();
     let there = state.node(node).ok_or_else(|| Rejected::NoNode { node: node.clone() })?;

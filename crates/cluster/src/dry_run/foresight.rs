@@ -1,8 +1,8 @@
-//! What a change would do, before anybody makes it.
+//! Dry runs: predicts the effect of a command without applying it.
 //!
-//! The command is applied to a copy of the state, and the leader's own plans are played forward there, with instances
-//! that start well and end when they are told to: what is said is what the real planner and the real placement do, as far
-//! as the cluster stays as it is meanwhile. Nothing is written, and nobody hears of it.
+//! The command is applied to a copy of the state, and the real planner runs on that copy with instances that always
+//! start and stop successfully. The prediction holds as long as the cluster does not change in the meantime. Nothing is
+//! written and no events are published.
 
 use crate::command::{Command, Principal, Rejected};
 use crate::dry_run::rehearsal::Rehearsal;
@@ -12,63 +12,64 @@ use model::{AppId, AppSpec, AppVersion, Change, Moment, NodeId, PathId, Version}
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// More than so many plans are not played: the rest goes on as it has begun.
+/// Maximum number of plans in a dry run.
 const PLANS_MAX: usize = 2_000;
 
-/// What a change would do.
+/// The predicted effect of a change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Foresight {
-    /// To each app that it changes, in the order in which their turns come. Empty: nothing changes.
+    /// The changed apps in deployment order. Empty if nothing changes.
     pub apps: Vec<Foreseen>,
-    /// What its deployment would wait for without an end in sight, in sentences; empty: it comes to its end.
+    /// What the deployment would be stuck on. Empty if it would finish.
     pub waiting: Vec<String>,
-    /// It was played so far only, and would go on.
+    /// The dry run reached its plan limit before the deployment finished.
     pub goes_on: bool,
 }
 
-/// What a change would do to one app.
+/// The predicted effect of a change on one app.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Foreseen {
-    /// Which app or pod.
+    /// The app or pod.
     pub app: AppId,
-    /// What is wanted of it now; absent: it is new.
+    /// The current desired version, or `None` for a new app.
     pub before: Option<Arc<AppVersion>>,
-    /// What is wanted of it then; absent: it goes.
+    /// The new desired version, or `None` if the app is removed.
     pub after: Option<Arc<AppVersion>>,
-    /// In which step of the deployment its turn comes, from 1.
+    /// Its deployment step, starting at 1.
     pub step: u32,
-    /// So many instances are started, by node.
+    /// The number of instances started on each node.
     pub starts: BTreeMap<NodeId, u32>,
-    /// So many are started at once, at most.
+    /// The maximum number started concurrently.
     pub at_once: u32,
-    /// So many that run now are ended.
+    /// The number of current instances that stop.
     pub ends: u32,
-    /// So many that run now stay.
+    /// The number of current instances that keep running.
     pub stays: u32,
-    /// Secrets of which its new instances have another value: which, and the versions of now and of then.
+    /// Secrets whose value changes, with the old and new versions.
     pub secrets: Vec<(PathId, Version, Version)>,
-    /// What is odd about it.
+    /// Warnings about the definition.
     pub warnings: Vec<Warning>,
 }
 
-/// Something that is taken, and may not be meant.
+/// A valid setting that may be a mistake.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Warning {
-    /// The image has a name that may be another one tomorrow.
+    /// The image's tag may point to a different image later.
     MutableImage {
         /// The image.
         image: String,
     },
-    /// Nobody asks its instances whether they serve: one that hangs stays.
+    /// There is no health check, so a hung instance is never replaced.
     NoHealthCheck,
-    /// There is one instance: when it ends there is none for a while.
+    /// There is only one instance, so any exit causes downtime.
     OneInstance,
 }
 
-/// Says what a command would do, at `now` by the cluster's own time.
+/// Predicts the effect of a command at cluster time `now`.
 ///
 /// # Errors
-/// The cluster would refuse it.
+///
+/// Fails if the cluster would reject the command.
 pub fn foresee(state: &State, principal: Principal, command: Command, now: Moment) -> Result<Foresight, Rejected> {
     let mut rehearsal = Rehearsal::of(state, now);
     let applied = rehearsal.ask(principal, command)?;
@@ -85,7 +86,7 @@ pub fn foresee(state: &State, principal: Principal, command: Command, now: Momen
     Ok(Foresight { apps, waiting, goes_on })
 }
 
-/// What has become of an app.
+/// Summarizes the dry run for one app.
 fn seen(
     before: &State,
     rehearsal: &Rehearsal,
@@ -113,7 +114,7 @@ fn seen(
     }
 }
 
-/// The secrets of which one version has another value than the one before.
+/// Returns the secrets whose values differ between two versions.
 fn secrets(state: &State, now: &AppVersion, then: &AppVersion) -> Vec<(PathId, Version, Version)> {
     let paths: BTreeSet<&PathId> = then.spec.run.secrets.values().filter(|it| now.has(it)).collect();
     let changed = paths.into_iter().filter_map(|path| {
@@ -124,13 +125,13 @@ fn secrets(state: &State, now: &AppVersion, then: &AppVersion) -> Vec<(PathId, V
     changed.collect()
 }
 
-/// What is odd about a definition.
+/// Returns the warnings for a definition.
 pub fn warnings(spec: &AppSpec) -> Vec<Warning> {
     let pod = spec.run.pod.iter().flat_map(|it| &it.containers);
     let images: BTreeSet<&String> = std::iter::once(&spec.run.image).chain(pod.map(|it| &it.image)).collect();
     let mutable = images.into_iter().filter(|it| is_mutable(it));
     let mut warnings: Vec<Warning> = mutable.map(|it| Warning::MutableImage { image: it.clone() }).collect();
-    // A job has neither: it ends by itself, and there is one of it.
+    // The remaining warnings do not apply to jobs.
     if spec.policy.is_job() {
         return warnings;
     }
@@ -143,7 +144,7 @@ pub fn warnings(spec: &AppSpec) -> Vec<Warning> {
     warnings
 }
 
-/// Whether an image is named without a tag, or by the one that stands for the newest.
+/// Returns whether an image has no digest and its tag is missing or `latest`.
 fn is_mutable(image: &str) -> bool {
     let name = image.rsplit('/').next().unwrap_or_default();
     !image.is_empty() && !image.contains('@') && name.split_once(':').is_none_or(|(_, tag)| tag == "latest")

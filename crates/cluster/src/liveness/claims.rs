@@ -1,29 +1,29 @@
-//! Whether two agents live by one identity: a data directory, or a machine's image, that was copied.
+//! Detects two agents with the same identity, caused by a copied data directory or machine image.
 //!
-//! An agent's identity stands in its data directory, and each of its processes draws a *life* of its own. A directory is
-//! locked while a process uses it, so one identity has one life at a time; one that still speaks after a second one has
-//! come shows that there is a copy. Nobody can say which of the two is the original, so none is taken in as long as both
-//! are there: whoever came last would otherwise take the other's place, again and again, and call all that runs on the
-//! other machine gone. One that was heard of before and not since may have ended without a word, and is waited for.
+//! The identity is stored in the data directory, and each agent process picks a random process ID (`life` in the
+//! protocol). The directory is locked while in use, so an identity has one process at a time. If an old process is
+//! still active after a new one appears, there is a clone. The original cannot be identified, so both are rejected
+//! while both are active. Otherwise they would keep displacing each other, each reporting the other's containers as
+//! gone. An old process that has gone quiet may have crashed, so the new one waits for it to time out.
 //!
-//! Judged by the leader alone, from what it hears; times are of its monotonic clock.
+//! Only the leader runs this check, using its monotonic clock.
 
 use model::Timestamp;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-/// A life that was taken in and has hung up may come back for so long, milliseconds: an agent dials anew within two
-/// seconds. Another life is let in only after that, or where the first is known to be over.
+/// How long a process that disconnected may take to return; agents redial within two seconds. Another process is
+/// admitted only after this.
 const RETURN_WITHIN_MS: u64 = 2_500;
 
-/// A life that says nothing for so long is over, milliseconds: an agent that is refused asks again within two seconds.
+/// How long before an inactive process counts as dead. A rejected agent retries within two seconds.
 const OVER_AFTER_MS: u64 = 15_000;
 
-/// A new leader waits so long for the life that its predecessor took in, milliseconds, before it believes another one:
-/// an agent notices after five seconds that a leader is silent, and then looks for the next one.
+/// How long a new leader waits for the process that its predecessor had accepted. An agent needs five seconds to notice
+/// an unresponsive leader, and must then find the new one.
 const FIND_LEADER_MS: u64 = 7_000;
 
-/// What a leader knows of the lives of each identity.
+/// The leader's record of the agent processes of each identity.
 #[derive(Clone, Debug, Default)]
 pub struct Claims {
     leading_since: Timestamp,
@@ -34,48 +34,47 @@ pub struct Claims {
 
 #[derive(Clone, Debug, Default)]
 struct Lives {
-    /// When each was last heard of, and from where it came.
+    /// Activity by process ID.
     heard: BTreeMap<u64, Heard>,
 }
 
 #[derive(Clone, Debug)]
 struct Heard {
     first: Timestamp,
-    /// And last.
+    /// The latest activity.
     at: Timestamp,
     from: String,
-    /// It hung up, as one that ends does.
+    /// It closed its connection, as an exiting process does.
     hung_up: bool,
 }
 
-/// Whether an agent may be taken in.
+/// Whether an agent may register.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// As far as its identity goes.
+    /// Its identity has no conflict.
     Welcome,
-    /// Another life of its identity was there a moment ago and may be over: ask again then.
+    /// Another process with its identity was recently active and may have exited. Retry later.
     Wait {
-        /// After so long, milliseconds.
+        /// The delay in milliseconds.
         ms: u64,
     },
-    /// Another life of its identity is there as well. Both are refused, this one and that of this life.
+    /// Another process with its identity is active. All of them are rejected.
     Copied {
-        /// Why, for both.
+        /// The error message for all of them.
         reason: String,
-        /// The others.
+        /// The other process IDs.
         others: Vec<u64>,
     },
 }
 
 impl Claims {
-    /// A leader's, that leads from now on. Where it is the `only` member, nobody looks for it elsewhere.
+    /// Creates the record for a new leader. If it is the `only` server, agents need no time to find it.
     pub fn new(only: bool, now: Timestamp) -> Self {
         let find_leader_ms = if only { RETURN_WITHIN_MS } else { FIND_LEADER_MS };
         Self { leading_since: now, find_leader_ms, tidied: now, identities: BTreeMap::new() }
     }
 
-    /// Takes note of a sign of life of one that was taken in, or is about to be, also where it was silent for so long that
-    /// it was forgotten.
+    /// Records a heartbeat from an accepted process, even one that had already expired.
     pub fn hear(&mut self, identity: u64, life: u64, from: &impl Display, now: Timestamp) {
         let lives = self.identities.entry(identity).or_default();
         let heard = lives.heard.entry(life).or_insert_with(|| Heard::now(from, now));
@@ -83,7 +82,7 @@ impl Claims {
         heard.hung_up = false;
     }
 
-    /// A life's connection was closed by it.
+    /// Records that a process closed its connection.
     pub fn hung_up(&mut self, identity: u64, life: u64, now: Timestamp) {
         if let Some(heard) = self.identities.get_mut(&identity).and_then(|it| it.heard.get_mut(&life)) {
             heard.at = now;
@@ -91,8 +90,8 @@ impl Claims {
         }
     }
 
-    /// Judges a life of an identity that wants to be taken in. `fresh`: no leader has taken it in yet, though the
-    /// identity's node is there and not lost, so that an earlier life may be there still.
+    /// Decides whether a process may register. `fresh` means that no leader has accepted it yet although its node
+    /// exists and is not lost, so an earlier process may still be running.
     pub fn claim(&mut self, identity: u64, life: u64, from: &str, fresh: bool, now: Timestamp) -> Verdict {
         let lives = self.identities.entry(identity).or_default();
         lives.heard.retain(|_, it| now.since_ms(it.at) < OVER_AFTER_MS);
@@ -104,8 +103,8 @@ impl Claims {
         if !speaking.is_empty() {
             let places: Vec<&str> = std::iter::once(from).chain(speaking.iter().map(|it| it.1.from.as_str())).collect();
             let reason = format!(
-                "the agent's data directory was copied: agents at {} have the same identity, {identity:016x}, and none of \
-                 them is taken in while both live. Stop the one that is the copy, and give it an empty data directory",
+                "the agent's data directory was copied: agents at {} have the same identity, {identity:016x}, and \
+                 are rejected while both run. Stop the copy and give it an empty data directory",
                 places.join(" and ")
             );
             return Verdict::Copied { reason, others: speaking.into_iter().map(|it| it.0).collect() };
@@ -113,7 +112,7 @@ impl Claims {
         let left = |since: Timestamp, ms: u64| ms.saturating_sub(now.since_ms(since));
         let back_within = |it: &Heard| if it.hung_up { RETURN_WITHIN_MS } else { OVER_AFTER_MS };
         let returning = others.map(|it| left(it.1.at, back_within(it.1))).max().unwrap_or(0);
-        // Whom this leader has not heard of yet may still be looking for it.
+        // An earlier process may still be looking for this leader.
         let finding = if fresh { left(self.leading_since, self.find_leader_ms) } else { 0 };
         match returning.max(finding) {
             0 => Verdict::Welcome,
@@ -121,7 +120,7 @@ impl Claims {
         }
     }
 
-    /// Forgets what is too long ago to matter; may be called as often as one likes, and looks about now and then.
+    /// Drops expired records. Cheap to call often, since it scans only periodically.
     pub fn tidy(&mut self, now: Timestamp) {
         if now.since_ms(self.tidied) < OVER_AFTER_MS {
             return;
@@ -148,7 +147,7 @@ mod tests {
     const SECOND: u64 = 11;
     const THIRD: u64 = 12;
 
-    /// A leader that has led for long, and the agent with identity 7.
+    /// A long-running leader and an agent with identity 7.
     struct Desk(Claims, Timestamp);
 
     impl Desk {
@@ -156,7 +155,7 @@ mod tests {
             Self(Claims::new(false, Timestamp(0)), Timestamp(1_000_000))
         }
 
-        /// One that has just begun.
+        /// A newly elected leader.
         fn newly(only: bool) -> Self {
             Self(Claims::new(only, Timestamp(1_000_000)), Timestamp(1_000_000))
         }
@@ -182,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn one_life_comes_and_goes_as_it_likes() {
+    fn single_process_reconnects_freely() {
         let mut desk = Desk::new();
         for fresh in [true, false, false] {
             assert_eq!(desk.claim(FIRST, fresh), Verdict::Welcome);
@@ -195,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restarted_agent_is_taken_in_when_its_last_life_is_over() {
+    fn admits_restarted_agent_after_old_process_expires() {
         let mut desk = Desk::new();
         desk.claim(FIRST, false);
         desk.0.hung_up(7, FIRST, desk.1);
@@ -206,8 +205,8 @@ mod tests {
     }
 
     #[test]
-    fn one_that_ended_without_a_word_is_waited_for_and_is_no_copy() {
-        // A machine that lost its power does not hang up.
+    fn waits_for_crashed_process_without_reporting_clone() {
+        // A host that loses power does not close its connections.
         let mut desk = Desk::new();
         desk.claim(FIRST, false);
         desk.pass(5_000);
@@ -216,7 +215,7 @@ mod tests {
         assert_eq!(desk.claim(SECOND, false), Verdict::Wait { ms: OVER_AFTER_MS - 7_000 });
         desk.pass(OVER_AFTER_MS - 7_000);
         assert_eq!(desk.claim(SECOND, true), Verdict::Welcome);
-        // Nor does one that was told to wait, and is started anew meanwhile.
+        // Neither does a waiting process that is restarted.
         let mut desk = Desk::new();
         desk.claim(FIRST, false);
         desk.0.hung_up(7, FIRST, desk.1);
@@ -227,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_was_silent_for_long_and_speaks_again_is_there() {
+    fn expired_process_counts_again_after_heartbeat() {
         let mut desk = Desk::new();
         desk.claim(FIRST, false);
         desk.pass(OVER_AFTER_MS);
@@ -242,11 +241,11 @@ mod tests {
     }
 
     #[test]
-    fn two_lives_at_once_are_both_refused_until_one_is_over() {
+    fn rejects_both_clones_until_one_stops() {
         let mut desk = Desk::new();
         assert_eq!(desk.claim(FIRST, false), Verdict::Welcome);
         desk.pass(2_500);
-        assert!(matches!(desk.claim(SECOND, true), Verdict::Wait { .. }), "the first may be over");
+        assert!(matches!(desk.claim(SECOND, true), Verdict::Wait { .. }), "the first may have exited");
         desk.pass(1_000);
         desk.hear(FIRST);
         for _ in 0..20 {
@@ -266,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_does_not_slip_in_while_the_original_dials_anew_nor_at_a_new_leader() {
+    fn rejects_clone_during_reconnect_and_leader_change() {
         let mut desk = Desk::new();
         desk.claim(FIRST, false);
         desk.0.hung_up(7, FIRST, desk.1);
@@ -283,7 +282,7 @@ mod tests {
         desk.pass(1_000);
         desk.is_copied(SECOND, FIRST);
         desk.is_copied(FIRST, SECOND);
-        // But one that nobody else speaks for is not kept waiting for ever.
+        // Without a rival, the wait is bounded.
         for (only, ms) in [(false, 7_000), (true, 2_500)] {
             let mut desk = Desk::newly(only);
             assert_eq!(desk.claim(SECOND, true), Verdict::Wait { ms });

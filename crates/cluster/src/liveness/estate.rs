@@ -1,12 +1,12 @@
-//! What lost nodes left in Consul, where their own agents can delete it no more.
+//! Stale Consul registrations of lost nodes, whose agents can no longer remove them.
 
 use crate::state::State;
 use model::catalog::{META_AGENT, META_APP, META_CLUSTER, META_INSTANCE, agent_text};
 use model::{AppId, Goal, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Whether an entry was left behind by an agent that can delete it no more: its node is lost or forgotten, and its instance
-/// is not waited for any longer. `meta` is the entry's.
+/// Returns whether the registration with this metadata is stale: its node is lost or removed, and its instance is no
+/// longer desired.
 pub fn is_left_behind(state: &State, meta: &BTreeMap<String, String>) -> bool {
     let is_ours = meta.get(META_CLUSTER).is_some_and(|it| *it == state.cluster().to_string());
     let agent = meta.get(META_AGENT);
@@ -21,15 +21,15 @@ pub fn is_left_behind(state: &State, meta: &BTreeMap<String, String>) -> bool {
     is_ours && is_away() && !is_wanted()
 }
 
-/// Whether as many instances of an entry's app serve elsewhere as shall: it is missed by nobody, also where Consul does not
-/// know yet that its node is dead. `meta` is the entry's.
+/// Returns whether the registration's app is fully healthy elsewhere. Deleting it is then safe even if Consul has not
+/// noticed that the node is down.
 pub fn is_made_up_for(state: &State, meta: &BTreeMap<String, String>) -> bool {
     let app = meta.get(META_APP).and_then(|it| AppId::parse(it).ok());
     app.and_then(|it| state.app(&it)).is_none_or(|it| state.is_whole(it))
 }
 
-/// What lost nodes leave behind, as far as the state tells it: with each how many of its instances were given up, and how many
-/// of their apps do not serve elsewhere as they shall. When this changes there may be something to delete.
+/// Returns, for each lost node, the number of abandoned instances and of their apps that are not fully healthy. A
+/// change means that there may be registrations to delete.
 pub fn left_behind(state: &State) -> Vec<(NodeId, usize, usize)> {
     let lost = state.nodes().filter(|it| it.is_lost());
     let count = lost.map(|node| {

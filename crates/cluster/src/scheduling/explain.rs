@@ -1,4 +1,4 @@
-//! Why something waits: answers for people, computed when they ask.
+//! Explains to users why an app or deployment is waiting. Computed on demand.
 
 use crate::scheduling::place::{Reason, Rules};
 use crate::scheduling::relief;
@@ -8,50 +8,49 @@ use crate::state::State;
 use model::{App, AppId, Deployment, Goal, Health, Instance, Moment, NodeId, Pause, Timestamp};
 use std::collections::BTreeMap;
 
-/// An app that misses instances, and why.
+/// An app with missing instances, and the reasons.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Waiting {
-    /// Which app.
+    /// The app.
     pub app: AppId,
-    /// How many instances it misses.
+    /// The number of missing instances.
     pub count: u32,
-    /// Since when, as its status has it.
+    /// When its current status began.
     pub since: Timestamp,
-    /// Launches are delayed until then, after failures.
+    /// The end of the launch backoff.
     pub backoff_until: Option<Moment>,
-    /// For each reason of the funnel, in its order: how many nodes declined for it, and how many were asked.
+    /// For each placement filter in order: the nodes that it rejected and the nodes that reached it.
     pub reasons: Vec<(Reason, u32, u32)>,
-    /// How many nodes decline.
+    /// The number of nodes that reject the instance.
     pub n_declining: u32,
-    /// Nodes that decline: why, and what is missing there. Some of each reason, by name.
+    /// A sample of the rejecting nodes for each reason, with details.
     pub nodes: Vec<(NodeId, Reason, String)>,
 }
 
-/// So many nodes are named for each reason: more would be read by nobody, and there are as many as nodes for each app
-/// that waits.
+/// Maximum nodes listed per reason. Without a limit, every waiting app would list every node.
 pub const NODES_NAMED: usize = 20;
 
-/// What a deployment waits for is told in so many sentences.
+/// Maximum number of sentences in a deployment's explanation.
 pub const SENTENCES: usize = 20;
 
-/// A sentence has at most so many bytes of what others said, such as Docker.
+/// Maximum size of quoted text, such as a Docker error.
 const QUOTE_BYTES: usize = 512;
 
-/// What is kept of why a deployment has failed has at most so many bytes.
+/// Maximum size of a stored failure reason.
 const REASON_BYTES: usize = 4096;
 
-/// The apps that miss instances.
+/// Returns the apps with missing instances.
 pub fn waiting(state: &State, now: Moment) -> Vec<Waiting> {
     state.apps().filter_map(|it| app(state, it, now)).collect()
 }
 
-/// Why an app misses instances; none if it does not.
+/// Explains why an app is missing instances, if it is.
 pub fn app(state: &State, app: &App, now: Moment) -> Option<Waiting> {
     let count = rollout::missing(state, app, now);
     (count > 0).then(|| refused(state, app, count, now))
 }
 
-/// Why nodes would not take so many more instances of an app.
+/// Explains why nodes would reject `count` more instances of an app.
 pub fn refused(state: &State, app: &App, count: u32, now: Moment) -> Waiting {
     let rules = Rules::of(state, app, now);
     let (mut nodes, mut declined) = (Vec::new(), BTreeMap::<Reason, u32>::new());
@@ -76,7 +75,7 @@ pub fn refused(state: &State, app: &App, count: u32, now: Moment) -> Waiting {
     Waiting { app: app.id.clone(), count, since, backoff_until, reasons, n_declining, nodes }
 }
 
-/// What a deployment waits for, in some sentences; empty once it has ended.
+/// Explains what a deployment is waiting for. Empty once it has ended.
 pub fn deployment(state: &State, deployment: &Deployment, now: Moment) -> Vec<String> {
     let open = deployment.changes.iter().filter(|(_, it)| !it.settled && deployment.is_active());
     if deployment.observes_until.is_some() && deployment.is_active() {
@@ -85,7 +84,7 @@ pub fn deployment(state: &State, deployment: &Deployment, now: Moment) -> Vec<St
     if let Some(Pause { by, at, .. }) = &deployment.paused {
         let apps = open.filter_map(|(id, _)| state.app(id));
         let missing = apps.filter_map(|it| Some(sentence(state, it, &self::app(state, it, now)?, now)));
-        let paused = format!("it was paused by {by} at {at}, and does nothing until somebody lets it go on");
+        let paused = format!("paused by {by} at {at}; it does nothing until it is resumed");
         return std::iter::once(paused).chain(missing.take(SENTENCES)).collect();
     }
     let (turn, later): (Vec<_>, Vec<_>) = open.partition(|(_, it)| it.step <= deployment.step);
@@ -101,26 +100,26 @@ pub fn deployment(state: &State, deployment: &Deployment, now: Moment) -> Vec<St
     if !later.is_empty() {
         let mut apps: Vec<String> = later.iter().take(NODES_NAMED).map(|(app, _)| app.to_string()).collect();
         apps.extend(later.len().checked_sub(NODES_NAMED + 1).map(|it| format!("{} more", it + 1)));
-        sentences.push(format!("{} wait for those that they depend on", apps.join(", ")));
+        sentences.push(format!("waiting for their dependencies: {}", apps.join(", ")));
     }
     sentences
 }
 
-/// Why no node takes an instance of an app that misses some; none where one would.
+/// Explains why no node accepts a missing instance. Returns `None` if one would.
 pub fn declined(state: &State, app: &App, now: Moment) -> Option<String> {
     let waiting = self::app(state, app, now)?;
     let nobody = waiting.n_declining as usize == state.n_nodes() && waiting.backoff_until.is_none();
     nobody.then(|| cut(&sentence(state, app, &waiting, now), REASON_BYTES))
 }
 
-/// Why a deployment has failed, when it made no progress until its deadline.
+/// Returns the failure reason for a deployment that exceeded its progress deadline.
 pub fn overdue(state: &State, deployment: &Deployment, now: Moment) -> String {
     let seconds = deployment.deadline_ms / 1000;
     let sentences = self::deployment(state, deployment, now);
     cut(&format!("no progress for {seconds} s; {}", sentences.join("; ")), REASON_BYTES)
 }
 
-/// What others said, as far as it goes into a sentence.
+/// Truncates quoted text.
 fn clipped(text: &str) -> String {
     cut(text, QUOTE_BYTES)
 }
@@ -132,7 +131,7 @@ fn cut(text: &str, bytes: usize) -> String {
     format!("{}…", &text[..text.floor_char_boundary(bytes)])
 }
 
-/// What an app waits for, in some sentences.
+/// Explains what an app is waiting for.
 pub fn sentences(state: &State, app: &App, now: Moment) -> Vec<String> {
     let id = &app.id;
     let mut sentences = Vec::new();
@@ -167,12 +166,12 @@ fn sentence(state: &State, app: &App, waiting: &Waiting, now: Moment) -> String 
     if let Some(until) = backoff_until {
         let seconds = until.since_ms(now).div_ceil(1000);
         return format!(
-            "{id}: {count} to launch; delayed for {seconds} s more after {} failures",
+            "{id}: {count} to launch; backing off for another {seconds} s after {} failures",
             app.backoff.failures
         );
     }
     if state.n_nodes() == 0 {
-        return format!("{id}: {count} to launch; there is no node: start an agent");
+        return format!("{id}: {count} to launch; the cluster has no nodes: start an agent");
     }
     if *n_declining as usize == state.n_nodes() {
         let why: Vec<_> =
@@ -185,17 +184,17 @@ fn sentence(state: &State, app: &App, waiting: &Waiting, now: Moment) -> String 
                  the old instance first"
             )
         });
-        return format!("{id}: {count} to launch; no node takes one: {}{example}{hint}", why.join(", "));
+        return format!("{id}: {count} to launch; no eligible node: {}{example}{hint}", why.join(", "));
     }
     if rollout::decide(state, app, now).launch == 0 {
         return format!(
-            "{id}: {count} to launch; the update strategy allows no more at once until others serve or end"
+            "{id}: {count} to launch; the update strategy allows no more until other instances become healthy or stop"
         );
     }
     format!("{id}: {count} to launch")
 }
 
-/// What one instance keeps its deployment waiting for.
+/// Explains why an instance is delaying its deployment, if it is.
 pub fn instance(state: &State, app: &App, instance: &Instance, now: Moment) -> Option<String> {
     if instance.has_ended() {
         return None;
@@ -207,7 +206,7 @@ pub fn instance(state: &State, app: &App, instance: &Instance, now: Moment) -> O
         return Some("are stopping".to_owned());
     }
     if app.is_turning() && !app.is_current(instance) {
-        return Some("are to be replaced".to_owned());
+        return Some("are waiting to be replaced".to_owned());
     }
     if !instance.is_running() {
         let message = if instance.message.is_empty() { "are starting" } else { &instance.message };
@@ -227,11 +226,11 @@ pub fn instance(state: &State, app: &App, instance: &Instance, now: Moment) -> O
     })
 }
 
-/// What one that serves keeps its deployment waiting for.
+/// Explains why a healthy instance is delaying its deployment, if it is.
 fn wait_of_serving(state: &State, app: &App, instance: &Instance, now: Moment) -> Option<String> {
     let trial = instance.trial.as_ref().map(|it| format!(": {}", clipped(it))).unwrap_or_default();
     if app.is_behind(instance) {
-        return Some("wait with the new health checks until another one has passed them".to_owned());
+        return Some("are waiting for another instance to pass the new health checks first".to_owned());
     }
     if !app.is_judged(instance) {
         return Some(format!("have not passed their new health checks yet{trial}"));
@@ -239,16 +238,16 @@ fn wait_of_serving(state: &State, app: &App, instance: &Instance, now: Moment) -
     if !app.is_ready(instance) {
         return Some(match &instance.readiness.response {
             None => "have not passed their readiness check yet".to_owned(),
-            Some(response) => format!("are not ready: their readiness check answers {}", response.status),
+            Some(response) => format!("are not ready: their readiness check returns {}", response.status),
         });
     }
     if let Some(reason) = state.hidden_by(app, instance) {
         let node = &instance.node;
-        return Some(format!("serve on {node}, and count when Consul was told of them: {}", clipped(reason)));
+        return Some(format!("are healthy on {node}, but not registered in Consul yet: {}", clipped(reason)));
     }
     let live_ms = app.followed_by(instance).map_or(0, |it| state.min_live_ms(&it.spec.policy));
     let has_lived = app.good_since(instance).is_some_and(|it| it.plus_ms(live_ms) <= now.max(state.moment()));
-    (!has_lived).then(|| format!("serve, and count when they have done so for {}", seconds(live_ms)))
+    (!has_lived).then(|| format!("are healthy, and must stay healthy for {}", seconds(live_ms)))
 }
 
 fn seconds(ms: u64) -> String {

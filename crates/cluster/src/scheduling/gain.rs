@@ -1,8 +1,7 @@
-//! What an instance gains by another node.
+//! Decides whether moving an instance to another node is worthwhile.
 //!
-//! Nothing that runs is moved because a node has become free: who asks for it has those move that gain much, and the rest
-//! left alone. It is judged when the successor is placed, so that a move that has lost its sense since somebody asked for it
-//! is not made.
+//! Instances never move just because capacity has become free. A rebalance moves only those with a significant gain.
+//! The gain is evaluated again when the replacement is placed, so a move that is no longer useful is dropped.
 
 use crate::scheduling::place::{self, Room};
 use crate::scheduling::rollout::Decision;
@@ -10,29 +9,29 @@ use crate::state::State;
 use crate::state::capacity::Load;
 use model::{App, InstanceId, Moment, NodeId};
 
-/// A node must be fuller than the other one will be by so much of what it has, parts per million: less is not worth a move.
+/// The minimum difference in load that justifies a move, in parts per million.
 pub const MARGIN: Load = 100_000;
 
-/// What an instance gains by another node.
+/// The benefit of moving an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Gain {
-    /// So many of its app are together where it is, and none is where it goes: one machine takes fewer with it.
+    /// This many instances of its app share its node, and the destination has none. A node failure then affects fewer.
     Apart(u32),
-    /// It leaves a node that is so full, with it, for one that will be so full.
+    /// The source and destination loads, each including the instance.
     Room(Load, Load),
 }
 
-/// A node, as it matters to an instance that is there.
+/// A node as seen by one instance on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spot {
-    /// How full it is, with the instance.
+    /// The node's load, including the instance.
     pub load: Load,
-    /// How many others of its app are there.
+    /// The number of other instances of its app there.
     pub others: u32,
 }
 
 impl Gain {
-    /// What an instance gains that goes from one node to another; absent: too little.
+    /// Returns the gain of a move, or `None` if it is too small.
     pub const fn of(from: Spot, to: Spot) -> Option<Self> {
         if from.others > 0 && to.others == 0 && to.load <= from.load.saturating_add(MARGIN) {
             Some(Self::Apart(from.others + 1))
@@ -44,19 +43,19 @@ impl Gain {
     }
 }
 
-/// How many instances of an app that shall run are on a node.
+/// Returns the number of an app's desired instances on a node.
 pub(crate) fn n_on(state: &State, app: &App, node: &NodeId) -> u32 {
     state.kinds(&app.id).filter(|it| it.2.is_wanted()).filter_map(|it| it.1.places().get(node)).sum()
 }
 
-/// Whom it is worth of those that were told to move, and have no successor yet: how many instances are to be launched with
-/// successors for them, and who stays.
+/// Evaluates requested moves that have no replacement yet. Returns the total number of instances to launch and the
+/// instances that should stay.
 pub(crate) fn weigh(state: &State, room: &Room, app: &App, decision: &Decision, now: Moment) -> (u32, Vec<InstanceId>) {
     let Decision { launch, missing, told, .. } = decision;
     if app.is_turning() {
         return (*launch, told.clone());
     }
-    // Who is missing for another reason comes first.
+    // Instances missing for other reasons come first.
     let others = missing.saturating_sub(told.len() as u32).min(*launch);
     let mut room = room.clone();
     let places = place::place(state, &mut room, app, *launch, now);
@@ -82,19 +81,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_move_is_worth_it_where_it_helps_much() {
-        // How full the nodes are in percent, and how many others of the app are there.
+    fn moves_only_for_significant_gain() {
+        // Each node is (load in percent, other instances of the app).
         for (from, to, gain) in [
-            // A node that has come back empty.
+            // A node that rejoined empty.
             ((60, 0), (5, 0), Some(Gain::Room(600_000, 50_000))),
             ((30, 0), (20, 0), Some(Gain::Room(300_000, 200_000))),
             ((30, 0), (21, 0), None),
             ((30, 0), (30, 0), None),
-            // Two of an app together, and none there.
+            // Instances of an app share a node, and the destination has none.
             ((5, 1), (5, 0), Some(Gain::Apart(2))),
             ((5, 2), (15, 0), Some(Gain::Apart(3))),
             ((5, 2), (16, 0), None),
-            // Not to where more of it are already.
+            // Never move to a node with more instances of the app.
             ((60, 0), (5, 1), None),
             ((60, 3), (5, 3), Some(Gain::Room(600_000, 50_000))),
             ((60, 3), (55, 1), None),

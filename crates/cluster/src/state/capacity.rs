@@ -1,33 +1,33 @@
-//! Free room by node, kept in the order in which placement looks at it.
+//! An index of nodes by free capacity, for placement.
 //!
-//! Nodes are ordered by how full they are, the emptiest first, so that the first candidates are the best ones and the
-//! cost of a placement does not grow with the cluster. Nodes with equal attributes also form a class: spreading over
-//! an attribute starts with the emptiest nodes of each class.
+//! Nodes are sorted by load, so the best candidates come first and placement cost does not grow with the cluster. Nodes
+//! with equal attributes also form a class. Spreading over an attribute starts with the least loaded nodes of each
+//! class.
 
 use imbl::{OrdMap, OrdSet};
 use model::{Node, NodeId, Resources};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The nodes that instances may be placed on, the emptiest first.
+/// The schedulable nodes, least loaded first.
 #[derive(Clone, Debug, Default)]
 pub struct Capacity {
     order: Order,
     classes: OrdMap<BTreeMap<String, String>, Order>,
 }
 
-/// Nodes from the emptiest to the fullest.
+/// Nodes sorted by increasing load.
 pub type Order = OrdSet<(Load, NodeId)>;
 
-/// How full a node is: the share of its scarcer resource that is taken, parts per million.
+/// The utilization of a node's scarcer resource, in parts per million.
 pub type Load = u32;
 
-/// How full a node is.
+/// Returns a node's load.
 pub fn load(node: &Node) -> Load {
     share(&node.used, &node.description.capacity)
 }
 
-/// What these resources are of a node's.
+/// Returns the load that `used` represents on a node with this capacity.
 pub fn share(used: &Resources, capacity: &Resources) -> Load {
     let share = |used: u64, capacity: u64| match used.checked_mul(1_000_000) {
         _ if capacity == 0 => 1_000_000,
@@ -38,7 +38,7 @@ pub fn share(used: &Resources, capacity: &Resources) -> Load {
 }
 
 impl Capacity {
-    /// The index of these nodes.
+    /// Builds the index from nodes.
     pub fn of<'a>(nodes: impl Iterator<Item = &'a Node>) -> Self {
         let mut capacity = Self::default();
         for node in nodes {
@@ -47,7 +47,7 @@ impl Capacity {
         capacity
     }
 
-    /// Replaces a node by what it is now; either may be absent.
+    /// Updates the index for an added, changed or removed node.
     pub fn replace(&mut self, before: Option<&Node>, after: Option<&Node>) {
         match (before, after) {
             (Some(before), Some(after))
@@ -66,7 +66,7 @@ impl Capacity {
         }
     }
 
-    /// Moves a node, of which only the load changed, to its new place.
+    /// Repositions a node of which only the load changed.
     pub fn reload(&mut self, node: &Node, before: Load) {
         let after = load(node);
         if before == after || !node.is_open() {
@@ -79,17 +79,17 @@ impl Capacity {
         }
     }
 
-    /// All nodes, the emptiest first.
+    /// Returns all nodes, least loaded first.
     pub const fn order(&self) -> &Order {
         &self.order
     }
 
-    /// The nodes of each class, the emptiest first, with what all of them say of themselves.
+    /// Returns each class's attributes and its nodes, least loaded first.
     pub fn classes(&self) -> impl Iterator<Item = (&BTreeMap<String, String>, &Order)> {
         self.classes.iter()
     }
 
-    /// How many classes there are.
+    /// Returns the number of classes.
     pub fn n_classes(&self) -> usize {
         self.classes.len()
     }

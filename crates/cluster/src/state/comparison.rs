@@ -1,25 +1,25 @@
-//! Whether all members have the same state.
+//! Detects servers whose state has diverged.
 //!
-//! They apply the same entries, so they must. Where a disk or a memory has turned a bit, or a program has a fault, one of them
-//! would answer otherwise than the others for ever, and nobody would know. So the leader has an entry written now and then,
-//! each member says by what sum it knows its state right after that, and who is alone with his does not go on.
+//! All servers apply the same entries, but a bit flip or a bug could leave one with a different state indefinitely and
+//! unnoticed. So the leader periodically commits a marker entry, and each server reports its state checksum at that
+//! entry. A server that disagrees with the majority stops.
 
 use crate::state::State;
 use model::{Comparison, Moment, Sum};
 
-/// From one comparison to the next at least: each member encodes its whole state for it.
+/// Minimum interval between comparisons. Each one makes every server encode its whole state.
 const EVERY_MS: u64 = 60_000;
 
-/// So many entries are worth a comparison. Where nothing happens nothing is compared.
+/// Minimum number of entries between comparisons, so that an idle cluster runs none.
 const WORTH_ENTRIES: u64 = 100;
 
 impl State {
-    /// The last comparison.
+    /// Returns the latest comparison.
     pub const fn comparison(&self) -> &Comparison {
         &self.comparison
     }
 
-    /// Whether it is time for the next one.
+    /// Returns whether the next comparison is due.
     pub fn is_to_be_compared(&self, now: Moment) -> bool {
         let last = &self.comparison;
         self.level() >= crate::state::level::COMPARISONS
@@ -28,8 +28,8 @@ impl State {
             && (last.is_none() || now.since_ms(last.asked) >= EVERY_MS)
     }
 
-    /// Whether more than half of all members have one state, and this one has another. Programs of another level may write the
-    /// same state otherwise, so what they say does not count.
+    /// Returns whether a majority of servers agree on a checksum that differs from this server's. Servers on another
+    /// format version are ignored, because they may encode the state differently.
     pub fn has_strayed(&self, member: u64) -> bool {
         let Some(own) = self.comparison.sums.get(&member) else { return false };
         let level = |it: &u64| self.readers.get(it);

@@ -1,4 +1,4 @@
-//! Which environments there are, what is in them, and where their apps find others.
+//! Environment lookups and service address resolution.
 
 use crate::command::Misnamed;
 use crate::state::State;
@@ -7,34 +7,33 @@ use model::{AppId, AppSpec, Environment, PathId, WantedHostPort};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// An app looks for others in no more groups: bases may lead back to where they came from.
+/// Maximum number of groups searched, since bases may form a cycle.
 const GROUPS_MAX: usize = 64;
 
-/// Where no app has a name, so many are told that there are.
+/// Number of existing app names listed when an app is not found.
 const NAMES_TOLD: usize = 10;
 
-/// What a change makes of apps; absent: the app goes.
+/// The new definitions in a change. `None` removes the app.
 pub(crate) type Changed<'a> = BTreeMap<&'a AppId, Option<&'a AppSpec>>;
 
-/// Where something is by its place in a group, when that group is another one; none if it is not in it, or the path would be
-/// too long.
+/// Rebases `path` from one group onto another. Returns `None` if it is outside `from` or would be too long.
 pub(crate) fn moved(path: &PathId, from: &PathId, to: &PathId) -> Option<PathId> {
     let inside = path.as_str().strip_prefix(from.as_str()).filter(|_| from.covers(path.as_str()))?;
     PathId::parse(&format!("{to}/{inside}")).ok()
 }
 
 impl State {
-    /// Every environment, by path.
+    /// Returns all environments, sorted by path.
     pub fn environments(&self) -> impl Iterator<Item = &Arc<Environment>> {
         self.environments.values()
     }
 
-    /// The environment that is this group.
+    /// Returns the environment at exactly this path.
     pub fn environment(&self, path: &PathId) -> Option<&Arc<Environment>> {
         self.environments.get(path)
     }
 
-    /// The environment that something is in, or is.
+    /// Returns the environment at or above this path.
     pub fn environment_of(&self, path: &PathId) -> Option<&Arc<Environment>> {
         let around = (!self.environments.is_empty()).then(|| std::iter::once(path.clone()).chain(path.ancestors()));
         around.into_iter().flatten().find_map(|it| self.environments.get(&it))
@@ -49,27 +48,28 @@ impl State {
         std::iter::successors(in_base(&PathId::from(app)), in_base).take(GROUPS_MAX).map(|it| it.as_app())
     }
 
-    /// Whether all that an environment has was put to sleep, and nobody has woken anything since.
+    /// Returns whether an environment is suspended and none of its apps has been scaled up since.
     pub fn is_asleep(&self, environment: &Environment) -> bool {
         let mut apps = self.apps_in(&environment.path).filter(|it| !it.removing);
         !environment.rest.awake.is_empty() && apps.all(|it| it.current.spec.instances == 0)
     }
 
-    /// Whether something in a group is in an environment there: what is said of all in the group does not mean it.
+    /// Returns whether `path` is in an environment nested in `group`. Operations on the group skip such paths.
     pub(crate) fn is_apart(&self, group: &PathId, path: &PathId) -> bool {
         self.environment_of(path).is_some_and(|it| group.contains(it.path.as_str()))
     }
 
-    /// Whether all that is left of an environment is on its way out.
+    /// Returns whether all remaining apps of an environment are being removed.
     pub(crate) fn is_leaving(&self, environment: &Environment) -> bool {
         let mut apps = self.apps_in(&environment.path).peekable();
         apps.peek().is_some() && apps.all(|it| it.removing && it.deployment.is_some())
     }
 
-    /// Where the services are that a definition names.
+    /// Resolves the services that a definition references.
     ///
     /// # Errors
-    /// Those that are nowhere, or have no address that could be written down.
+    ///
+    /// Returns the references that do not exist or have no fixed address.
     pub(crate) fn addresses(
         &self,
         spec: &AppSpec,
@@ -97,14 +97,14 @@ impl State {
             new.unwrap_or_else(|| self.live_app(&app).map(|it| &it.current.spec))
         };
         let candidates = groups.iter().filter_map(|it| PathId::parse_in(it, path).ok());
-        // A whole path means the same app wherever it stands; but in an environment its own one, if it has that.
+        // An absolute path names the same app everywhere, except that an environment prefers its own copy.
         let own = self.environment_of(&PathId::from(&of.id)).filter(|_| path.starts_with('/'));
         let own = own.and_then(|it| moved(&PathId::parse(path).ok()?, it.base.as_ref()?, &it.path));
         let Some(app) = own.into_iter().chain(candidates).find_map(|it| there(&it)) else {
-            return Err(format!("there is no such app; {}", self.names_in(groups, of, changed)));
+            return Err(format!("no such app; {}", self.names_in(groups, of, changed)));
         };
         let Some((service, port)) = catalog::first_service(app) else {
-            return Err(format!("app '{}' is not found in Consul, by its own labels or for want of a port", app.id));
+            return Err(format!("app '{}' is not registered in Consul, because its labels disable that or it has no host port", app.id));
         };
         let host = format!("{service}.service.consul");
         match (part, port) {
@@ -112,14 +112,14 @@ impl State {
             ("port", WantedHostPort::Fixed(port)) => Ok(port.to_string()),
             (_, WantedHostPort::Fixed(port)) => Ok(format!("{host}:{port}")),
             _ => Err(format!(
-                "the port of app '{}' is another one for each instance: give it a 'hostPort', or write \
-                 '${{service.{path}.host}}' and ask for the SRV record of that name",
+                "app '{}' has a different port for each instance: set a 'hostPort', or use \
+                 '${{service.{path}.host}}' and look up its SRV record",
                 app.id
             )),
         }
     }
 
-    /// What an app may call others, the nearest first.
+    /// Lists the service names that an app can reference, nearest first.
     fn names_in(&self, groups: &[PathId], of: &AppSpec, changed: &Changed<'_>) -> String {
         let mut names: Vec<String> = Vec::new();
         for group in groups {
@@ -133,11 +133,11 @@ impl State {
                 }
             }
         }
-        if names.is_empty() { "it is alone".to_owned() } else { format!("there are {}", names.join(", ")) }
+        if names.is_empty() { "there are no other apps".to_owned() } else { format!("available apps: {}", names.join(", ")) }
     }
 
-    /// The groups in which an app looks for others: its own and those around it, each before what it stands for in the base
-    /// of its environment. Behind the environment come the groups around the base.
+    /// Returns the groups to search for an app's services: its own and its ancestors, each followed by its counterpart
+    /// in the base. Above the environment, the search continues with the base's ancestors.
     fn groups_around(&self, app: &AppId) -> Vec<PathId> {
         let (mut groups, mut next) = (Vec::new(), Some(app.group()));
         while let Some(here) = next.filter(|_| groups.len() < GROUPS_MAX) {

@@ -1,21 +1,21 @@
-//! Who has an external volume for itself: found by the volume's name, however many apps there are.
+//! An index from exclusive external volumes to the apps that use them.
 
 use imbl::{OrdMap, OrdSet};
 use model::{App, AppId, AppSpec, Volume};
 
-/// The apps that have external volumes which are not shared, by the volumes' names.
+/// The apps that use each non-shared external volume, by volume name.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct External(OrdMap<String, OrdSet<AppId>>);
 
 impl External {
-    /// The volumes of these apps.
+    /// Builds the index from apps.
     pub(crate) fn of<'a>(apps: impl Iterator<Item = &'a App>) -> Self {
         let mut external = Self::default();
         apps.for_each(|it| external.replace(None, it.wanted()));
         external
     }
 
-    /// Takes note of an app that has another wanted definition, comes or goes.
+    /// Updates the index for an added, changed or removed app.
     pub(crate) fn replace(&mut self, before: Option<&AppSpec>, after: Option<&AppSpec>) {
         for (app, volume) in before.into_iter().flat_map(has) {
             if let Some(holders) = self.0.get_mut(volume) {
@@ -30,13 +30,13 @@ impl External {
         }
     }
 
-    /// The apps that have the volume of this name.
+    /// Returns the apps that use this volume.
     pub(crate) fn holders(&self, volume: &str) -> impl Iterator<Item = &AppId> {
         self.0.get(volume).into_iter().flatten()
     }
 }
 
-/// The names of the external volumes that a definition wants for its app alone.
+/// Returns the names of a definition's non-shared external volumes.
 pub(crate) fn exclusive(spec: &AppSpec) -> impl Iterator<Item = &str> {
     spec.run.volumes.iter().filter_map(|it| match it {
         Volume::External(it) if !it.shared => Some(it.name.as_str()),

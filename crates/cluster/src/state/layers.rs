@@ -1,45 +1,45 @@
-//! In which order a deployment comes to its apps: first to those that others depend on (`docs/marathon.md`,
-//! Dependencies).
+//! Orders the apps of a deployment so that dependencies come first (`docs/marathon.md`, Dependencies).
 //!
-//! An app depends on what its definition names, and on what each group around it names; to depend on a group is to
-//! depend on all apps in it. A path that names nothing is no dependency.
+//! An app has its own dependencies and those of all its enclosing groups. Depending on a group means depending on all
+//! apps in it. Paths that do not exist are ignored.
 
 use crate::state::State;
 use model::{AppId, GroupSpec, PathId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a deployment will have made of the tree.
+/// The dependency changes of a deployment, laid over the current state.
 #[derive(Debug, Default)]
 pub struct Overlay<'a> {
-    /// What apps depend on from now on; absent: the app goes.
+    /// The new dependencies of apps. `None` removes the app.
     pub apps: BTreeMap<AppId, Option<&'a [PathId]>>,
-    /// What groups depend on from now on; absent: the group goes.
+    /// The new definitions of groups. `None` removes the group.
     pub groups: BTreeMap<PathId, Option<&'a GroupSpec>>,
     /// The jobs that apps wait for in addition to their dependencies.
     pub awaited: BTreeMap<AppId, &'a BTreeSet<AppId>>,
 }
 
-/// Apps depend on each other in a circle.
+/// The dependencies form a cycle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cycle;
 
-/// No chain of dependencies that a change makes has more apps: each of them waits until the one before it has lived for
-/// a while, so that one of this length takes the better part of an hour.
+/// Maximum length of a dependency chain. Each app waits out the previous one's minimum healthy time, so a chain this
+/// long takes most of an hour.
 pub const CHAIN_MAX: u32 = 256;
 
-/// How deep dependencies go.
+/// Dependency depths.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Depths {
-    /// Those of each of the overlay's apps; 0 for one that depends on nothing.
+    /// The depth of each app in the overlay, 0 if it has no dependencies.
     pub apps: BTreeMap<AppId, u32>,
-    /// The longest chain that the change touches: the app that waits for all others, and how many they are with it.
+    /// The longest affected chain: its last app and its length.
     pub longest: Option<(AppId, u32)>,
 }
 
-/// How deep the dependencies of the overlay's apps go.
+/// Computes the dependency depths of the overlay's apps.
 ///
 /// # Errors
-/// [`Cycle`] if they lead back to where they came from.
+///
+/// Returns [`Cycle`] if the dependencies form a cycle.
 pub fn depths(state: &State, overlay: &Overlay<'_>) -> Result<Depths, Cycle> {
     let mut walk = Walk { state, overlay, depths: BTreeMap::new() };
     for group in overlay.groups.keys() {
@@ -63,35 +63,35 @@ pub fn prerequisites(state: &State, overlay: &Overlay<'_>, app: &AppId) -> BTree
     walk.depths.into_keys().filter_map(|it| if let Spot::App(app) = it { Some(app) } else { None }).collect()
 }
 
-/// What may be depended on.
+/// A vertex of the dependency graph.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Spot {
     App(AppId),
     Group(PathId),
 }
 
-/// The greatest depth of an app there; none where there is none.
+/// The greatest depth of any app at a vertex, or `None` if it has no apps.
 type Depth = Option<u32>;
 
-/// A walk down the dependencies. It keeps its own stack: users make chains as long as they like.
+/// A depth-first traversal with an explicit stack, because users control the chain length.
 struct Walk<'a> {
     state: &'a State,
     overlay: &'a Overlay<'a>,
-    /// Depths that are known; none while the walk is below the spot.
+    /// Computed depths. `None` while the vertex is on the stack.
     depths: BTreeMap<Spot, Option<Depth>>,
 }
 
-/// A spot that the walk is below.
+/// A stack frame of the traversal.
 struct Above {
     spot: Spot,
-    /// Where it has still to go from here.
+    /// The edges left to visit.
     next: std::vec::IntoIter<Spot>,
-    /// As far as it is known.
+    /// The greatest depth so far.
     depth: Depth,
 }
 
 impl Above {
-    /// Takes note of the depth of something directly below.
+    /// Records the depth of a direct dependency.
     fn note(&mut self, below: Depth) {
         let step = u32::from(matches!(self.spot, Spot::App(_)));
         self.depth = self.depth.max(below.map(|it| it.saturating_add(step)));
@@ -131,7 +131,7 @@ impl Walk<'_> {
         Above { spot, next: next.into_iter(), depth }
     }
 
-    /// What the path names: an app, or a group, which may be empty.
+    /// Resolves a path to an app or a possibly empty group.
     fn spot(&self, path: &PathId) -> Spot {
         let app = path.as_app();
         if self.exists(&app) { Spot::App(app) } else { Spot::Group(path.clone()) }

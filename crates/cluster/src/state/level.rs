@@ -1,123 +1,124 @@
-//! Formats that evolve: what may be written while the members are of several versions.
+//! Format versions, which control what may be written while servers run different releases.
 //!
-//! A program reads all that earlier ones wrote, and skips nothing that it does not know: it stops instead, for members that
-//! read one entry differently would not have one state any more. So new entries, and new fields of old ones, belong to a
-//! level. Each member says in the log which level its program reads, and what belongs to a level is written once all have
-//! it. Until then every member can be taken back to the version before.
+//! A binary reads everything that earlier ones wrote. It stops on anything unknown instead of skipping it, because
+//! servers that read an entry differently would diverge. So each new entry type or field belongs to a format version.
+//! Servers announce the version that they can read in the log, and a version is written only once all of them support
+//! it. Until then, any server can be downgraded.
 
 use crate::command::{Command, Step};
 use crate::state::State;
 use model::{AppSpec, GroupUpdate, Settings};
 
-/// The level that this program reads, with all before it.
+/// The newest format version that this binary reads. It also reads all earlier ones.
 ///
-/// | Level | Brought |
+/// | Version | Adds |
 /// |---|---|
-/// | 1 | what there was from the start |
-/// | 2 | levels; members in the state; tokens, also of logins; plans that say that no node takes an app; secrets; revoked certificates; run policies; comparisons |
-/// | 3 | cordons; what the backup lacked from which a cluster was restored |
-/// | 4 | orphans that are adopted; since when what is wrong with a node; failures from one cause delay an app once; instances that are told to move |
-/// | 5 | environments; names of services in definitions; jobs; releases |
-/// | 6 | nodes whose clocks are wrong; what comparisons of builds have shown; how many environments somebody may have, and that they sleep |
-/// | 7 | jobs stay one instance when their group is scaled |
-/// | 8 | what orphans take of their nodes; apps shun nodes on which they never became healthy |
-/// | 9 | which lost nodes the breaker counts |
-/// | 10 | instances that end with their machine do not delay their app |
+/// | 1 | the initial formats |
+/// | 2 | format versions; servers in the state; tokens and logins; placement failures; secrets; certificate revocation; run policies; state comparisons |
+/// | 3 | cordons; history gaps after a restore |
+/// | 4 | orphan adoption; start times of node conditions; one backoff for simultaneous failures; instance moves |
+/// | 5 | environments; service references in definitions; jobs; releases |
+/// | 6 | node clock skew; performance reports; per-user environment limits; suspended environments |
+/// | 7 | jobs keep one instance when their group is scaled |
+/// | 8 | resources used by orphans; apps avoid nodes on which they never became healthy |
+/// | 9 | the lost nodes counted by the node-loss circuit breaker |
+/// | 10 | no backoff for instances that die with their host |
 /// | 11 | release commands that block launches; retained volumes and staged restores; secrets inherited from a preview's base |
 pub const LEVEL: u32 = 11;
 
-/// From which level on the members are in the state.
+/// The format version that stores the servers in the state.
 pub const MEMBERS: u32 = 2;
 
-/// From which level on it may be written that no node takes an app.
+/// Adds placement failures.
 pub(crate) const DECLINES: u32 = 2;
 
-/// From which level on certificates are revoked.
+/// Adds certificate revocation.
 pub(crate) const REVOCATIONS: u32 = 2;
 
-/// From which level on there are secrets.
+/// Adds secrets.
 const SECRETS: u32 = 2;
 
-/// From which level on members compare their states.
+/// Adds state comparisons between servers.
 pub(crate) const COMPARISONS: u32 = 2;
 
-/// From which level on there are run policies.
+/// Adds run policies.
 const RUN_POLICIES: u32 = 2;
 
-/// From which level on nodes are closed by users.
+/// Adds cordons.
 const CORDONS: u32 = 3;
 
-/// From which level on it is kept since when something is wrong with a node.
+/// Adds the start times of node conditions.
 pub(crate) const CONDITIONS: u32 = 4;
 
-/// From which level on failures that tell nothing new do not delay an app further.
+/// Simultaneous failures increase an app's backoff only once.
 pub(crate) const TOLD_ONCE: u32 = 4;
 
-/// From which level on orphans are adopted.
+/// Adds orphan adoption.
 const ADOPTIONS: u32 = 4;
 
-/// From which level on instances are told to move.
+/// Adds instance moves.
 const MOVES: u32 = 4;
 
-/// From which level on there are environments.
+/// Adds environments.
 const ENVIRONMENTS: u32 = 5;
 
-/// From which level on releases are kept.
+/// Adds releases.
 const RELEASES: u32 = 5;
 
-/// From which level on it is kept what new instances took their time for.
+/// Adds the phase timings of deployments.
 pub(crate) const PACES: u32 = 5;
 
-/// From which level on there are jobs.
+/// Adds jobs.
 const JOBS: u32 = 5;
 
-/// From which level on a job is one instance at most, also where its group is scaled.
+/// A job has at most one instance, even when its group is scaled.
 pub(crate) const LONE_JOBS: u32 = 7;
 
-/// From which level on names of services in variables are looked up.
+/// Adds service references in environment variables.
 pub(crate) const ADDRESSES: u32 = 5;
 
-/// From which level on it is kept that the clock of a node's machine is wrong.
+/// The format version that adds node clock skew.
 pub const CLOCKS: u32 = 6;
 
-/// From which level on reports of comparisons are kept.
+/// Adds performance reports.
 const PERF_REPORTS: u32 = 6;
 
-/// From which level on it is limited how many environments somebody may have.
+/// Adds per-user environment limits.
 const ENVIRONMENTS_EACH: u32 = 6;
 
-/// From which level on environments are put to sleep, and their ends announced.
+/// Adds environment suspension and expiry notices.
 pub(crate) const RESTS: u32 = 6;
 
-/// From which level on it is booked what orphans take.
+/// The format version that accounts for the resources used by orphans.
 pub const FOOTPRINTS: u32 = 8;
 
-/// From which level on an app shuns the node of an instance that never became healthy.
+/// An app avoids a node on which an instance never became healthy.
 pub(crate) const NEVER_HEALTHY: u32 = 8;
 
-/// From which level on a leader leaves it to the next which lost nodes the breaker counts.
+/// The lost nodes counted by the node-loss circuit breaker survive a leader change.
 pub(crate) const HOLDS: u32 = 9;
 
-/// From which level on an instance that is gone by no deed of its own does not delay its app.
+/// An instance that vanished through no fault of its own causes no backoff.
 pub(crate) const BLAMELESS: u32 = 10;
 
-/// The level that adds spare and retained volumes, and imports.
+/// Adds spare and retained volumes, and imports.
 pub(crate) const VOLUMES: u32 = 11;
 
 /// The level from which servers maintain release jobs, and block versions until the jobs that they need have succeeded.
 pub(crate) const JOB_GATES: u32 = 11;
 
-/// The level from which a deployment that only waits out `min_live` lets the next change proceed.
+/// A deployment that only waits out `min_live` lets the next change proceed.
 pub(crate) const HANDOVERS: u32 = 11;
 
-/// The level from which groups can be rolled back.
+/// Adds group rollbacks.
 pub(crate) const GROUP_ROLLBACKS: u32 = 11;
 
-/// The level from which a preview may use its base's secrets and lie inside its base, and deployers may take snapshots.
+/// A preview may use its base's secrets and be inside its base, and deployers may take snapshots.
 pub(crate) const PROJECT_PREVIEWS: u32 = 11;
 
 impl Command {
-    /// From which level on it may be written. What members say of their own levels every program reads that has any.
+    /// Returns the format version required to write this command. Version announcements are readable by every binary
+    /// that has format versions.
     pub fn level(&self) -> u32 {
         match self {
             Self::AddToken { .. }
@@ -185,7 +186,7 @@ impl Command {
     }
 }
 
-/// From which level on an app may be defined so.
+/// Returns the format version that a definition requires.
 fn level_of(spec: &AppSpec) -> u32 {
     // Earlier servers ignore the label, and run the release command only through a job that the app depends on.
     let has_job = || spec.id.release_job().is_some_and(|it| spec.depends_on(&it));
@@ -198,32 +199,32 @@ fn level_of(spec: &AppSpec) -> u32 {
     }
 }
 
-/// The same for all apps that an update of a group defines.
+/// Returns the format version that a group update requires.
 fn level_in(update: &GroupUpdate) -> u32 {
     let (apps, groups) = (update.apps.iter().flatten().map(level_of), update.groups.iter().flatten().map(level_in));
     apps.chain(groups).max().unwrap_or(1)
 }
 
 impl State {
-    /// What may be written: all that is of this level or an earlier one.
+    /// Returns the newest format version that may be written.
     pub fn level(&self) -> u32 {
         self.level.max(1)
     }
 
-    /// Whether each member has said what its program reads; those of a cluster that has just begun are about to.
+    /// Returns whether every server has announced its format version. False briefly after bootstrap.
     pub fn is_announced(&self) -> bool {
         !self.members.is_empty() && self.members.keys().all(|it| self.readers.contains_key(it))
     }
 
-    /// What a member has to tell the others of itself; nothing where they know it. One that `holds` says that it reads no more
-    /// than what is written now: so nothing newer is, and who regrets an upgrade can go back.
+    /// Returns the announcement that a server still has to make, if any. With `holds`, it announces only the current
+    /// version, which keeps a downgrade possible.
     pub fn announcement(&self, member: u64, holds: bool) -> Option<Command> {
-        // A cluster that has just begun was of no earlier version.
+        // A new cluster has no earlier version to downgrade to.
         let level = if holds && self.level() > 1 { self.level().min(LEVEL) } else { LEVEL };
         (self.readers.get(&member) != Some(&level)).then_some(Command::Announce { member, level })
     }
 
-    /// What follows from what these members, who are all, have said of themselves: a higher level, or nothing.
+    /// Returns the command that raises the format version, if all `members` support a newer one.
     pub fn rise(&self, members: impl IntoIterator<Item = u64>) -> Option<Command> {
         let levels = members.into_iter().map(|it| self.readers.get(&it).copied().unwrap_or(1));
         let level = levels.min()?;

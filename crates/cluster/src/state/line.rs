@@ -1,8 +1,8 @@
-//! Who waits for what others hold, and whose turn it is.
+//! The queue of changes waiting for a deployment or lock.
 //!
-//! Whoever came first goes first; who waits for something else is not held up by that. Nothing of it is replicated: the
-//! leader keeps it with the connections of those who wait, and a place is known by when it was taken, in the cluster's
-//! own time, so that whoever comes again finds it at another leader too.
+//! Waiters are served in arrival order, but do not block those waiting for something else. The queue is not replicated:
+//! the leader keeps it alongside the client connections. A ticket is the cluster time of arrival, so a client that
+//! reconnects keeps its position under a new leader.
 
 use crate::state::State;
 use model::{DeploymentId, LockId, Moment};
@@ -10,32 +10,32 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
 
-/// A place in the line: those that were taken earlier go first.
+/// A ticket in the queue. Earlier tickets go first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
-    /// When it was taken.
+    /// When it was issued.
     pub since: Moment,
-    /// Tells apart those that were taken at once.
+    /// Distinguishes tickets issued at the same time.
     pub n: u32,
 }
 
-/// What may hold an app against a change, and comes to an end.
+/// Something that temporarily blocks changes to an app.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Holder {
-    /// A deployment under way.
+    /// An active deployment.
     Deployment(DeploymentId),
-    /// Somebody's lock.
+    /// A user's lock.
     Lock(LockId),
 }
 
-/// All who wait, each with what was in the way last.
+/// All waiters, each with its last known blockers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Line {
     waiting: BTreeMap<Place, BTreeSet<Holder>>,
 }
 
 impl Holder {
-    /// Whether it holds anything still.
+    /// Returns whether it is still blocking.
     fn holds(self, state: &State) -> bool {
         match self {
             Self::Deployment(id) => state.deployment(id).is_some_and(|it| it.is_active()),
@@ -45,39 +45,39 @@ impl Holder {
 }
 
 impl Line {
-    /// Takes a place, or says what is in the way of the one who has it.
+    /// Adds a waiter or updates its blockers.
     pub fn wait(&mut self, place: Place, holders: impl IntoIterator<Item = Holder>) {
         self.waiting.insert(place, holders.into_iter().collect());
     }
 
-    /// Gives a place up.
+    /// Removes a waiter.
     pub fn leave(&mut self, place: Place) {
         self.waiting.remove(&place);
     }
 
-    /// Whether somebody has this place.
+    /// Returns whether this ticket is in the queue.
     pub fn has(&self, place: Place) -> bool {
         self.waiting.contains_key(&place)
     }
 
-    /// How many wait.
+    /// Returns the number of waiters.
     pub fn len(&self) -> usize {
         self.waiting.len()
     }
 
-    /// Whether nobody waits.
+    /// Returns whether the queue is empty.
     pub fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }
 
-    /// Whether it is the turn of this one: nothing is in its way any more, and it is not known of anybody who came earlier
-    /// that the same is true. One after the other, so that the first takes what both want.
+    /// Returns whether this is the earliest unblocked waiter. Waiters proceed one at a time, so the earliest wins any
+    /// conflict.
     pub fn is_turn(&self, place: Place, state: &State) -> bool {
         let is_free = |it: &BTreeSet<Holder>| !it.iter().any(|it| it.holds(state));
         self.waiting.get(&place).is_some_and(is_free) && !self.waiting.range(..place).any(|(_, it)| is_free(it))
     }
 
-    /// How many go before this one, for what it waits for as well; with it.
+    /// Returns the 1-based position among the waiters that share a blocker with this one.
     pub fn position(&self, place: Place) -> usize {
         let Some(own) = self.waiting.get(&place) else { return 1 };
         1 + self.waiting.range(..place).filter(|(_, it)| !it.is_disjoint(own)).count()
@@ -99,9 +99,9 @@ impl FromStr for Place {
     }
 }
 
-/// A text is no place as one is written.
+/// The error for a malformed queue ticket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("it is no place that was told")]
+#[error("invalid queue position")]
 pub struct NoPlace;
 
 #[cfg(test)]
@@ -116,7 +116,7 @@ mod tests {
         Place { since: Moment(since), n: 0 }
     }
 
-    /// A cluster in which so many deployments are under way, each of its own app.
+    /// Returns a cluster with `n` active deployments, one per app.
     fn deploying(n: usize) -> (State, Vec<DeploymentId>) {
         let mut state = testing::cluster_of(0);
         let mut ids = Vec::new();
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_came_first_goes_first_and_holds_nobody_up_who_wants_something_else() {
+    fn serves_in_order_without_blocking_unrelated_waiters() {
         let (mut state, ids) = deploying(2);
         let [a, b] = [Holder::Deployment(ids[0]), Holder::Deployment(ids[1])];
         let mut line = Line::default();
@@ -146,14 +146,14 @@ mod tests {
         let turns = |line: &Line, state: &State| -> Vec<u64> {
             [10, 20, 30, 40].into_iter().filter(|it| line.is_turn(place(*it), state)).collect()
         };
-        assert_eq!(turns(&line, &state), [40], "what nobody knows any more holds nothing");
+        assert_eq!(turns(&line, &state), [40], "an unknown deployment blocks nothing");
         assert_eq!([10, 20, 30].map(|it| line.position(place(it))), [1, 2, 1]);
         line.leave(place(40));
         apply(&mut state, Command::Cancel { deployment: ids[1] });
         assert_eq!(turns(&line, &state), [30]);
         apply(&mut state, Command::Cancel { deployment: ids[0] });
-        assert_eq!(turns(&line, &state), [10], "one after the other");
-        // The first has taken it: now it is its deployment that is in the way.
+        assert_eq!(turns(&line, &state), [10], "one at a time");
+        // The first waiter proceeded, and its deployment now blocks the second.
         let next = Command::RestartApp { app: AppId::parse("/a0").unwrap(), force: false };
         let next = apply(&mut state, next).unwrap();
         line.leave(place(10));
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn a_place_is_told_and_read() {
+    fn ticket_round_trips_through_text() {
         let place = Place { since: Moment(812_345), n: 3 };
         assert_eq!(place.to_string(), "812345-3");
         assert_eq!("812345-3".parse(), Ok(place));
@@ -173,9 +173,9 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever comes and goes, where somebody could go there is exactly one whose turn it is: nobody waits for nothing.
+        /// Whenever any waiter is unblocked, exactly one has its turn.
         #[test]
-        fn there_is_one_turn_at_a_time(
+        fn exactly_one_unblocked_waiter_proceeds(
             waits in prop::collection::vec((0..8_u64, prop::collection::vec(0..4_usize, 0..3)), 0..12),
             ended in prop::collection::vec(0..4_usize, 0..5),
         ) {

@@ -43,7 +43,7 @@ impl Changing<'_> {
         }
     }
 
-    /// Has [`Self::update_volumes`] look at every app with a volume.
+    /// Makes [`Self::update_volumes`] visit every app with a volume.
     pub(crate) fn touch_apps_with_volumes(&mut self) {
         if self.state.level() >= VOLUMES {
             self.touched.extend(self.state.reservations.values().map(|it| it.app.clone()));
@@ -96,7 +96,7 @@ impl Changing<'_> {
         }
     }
 
-    /// Takes a volume from its app and keeps it for the retention time, unless no container has ever used it.
+    /// Detaches a volume from its app and retains it for the retention period, unless it was never used.
     pub(crate) fn retain_volume(&mut self, id: InstanceId, reason: RetentionReason) {
         let Some(volume) = self.state.reservations.get(&id).filter(|it| it.is_attached()).map(Arc::clone) else {
             return;
@@ -128,7 +128,7 @@ impl Changing<'_> {
         self.set_volume_role(id, VolumeRole::Retained(Arc::new(retention)));
     }
 
-    /// Destroys a retained volume if its time is over. Returns whether it did.
+    /// Destroys a retained volume if it has expired. Returns whether it did.
     pub(crate) fn expire_volume(&mut self, id: InstanceId) -> bool {
         let until = self.state.reservations.get(&id).and_then(|it| it.retention()).map(|it| it.until);
         let has_expired = until.is_some_and(|it| it <= self.now());
