@@ -1,4 +1,4 @@
-//! The agent's machine, in stories; `days` puts it through random days.
+//! Scenario tests for the agent's state machine. Randomized tests are in a submodule.
 
 mod alone;
 mod checks;
@@ -28,7 +28,7 @@ fn settings(consul: bool) -> Settings {
     Settings { node: NodeId::new("n1"), agent: AGENT, address: "10.0.0.1".into(), consul, drain_ms: 250 }
 }
 
-/// The identity of the agent that is tested.
+/// The ID of the agent under test.
 const AGENT: u64 = 0xa1;
 
 fn maker() -> Maker {
@@ -51,7 +51,7 @@ fn exited(code: i64) -> Container {
     Container::Exited(Exit { code: Some(code), ..Exit::default() })
 }
 
-/// An agent with a clock, and what it asked for.
+/// An agent under test, with a simulated clock.
 struct Desk {
     agent: Agent,
     now: Timestamp,
@@ -59,7 +59,7 @@ struct Desk {
 }
 
 impl Desk {
-    /// Connected, with Docker listed and empty.
+    /// Returns a connected agent that has listed an empty Docker daemon.
     fn new(consul: bool) -> Self {
         let mut desk = Self::remembering(consul, Saved::default());
         desk.give(Input::Connected { cluster: CLUSTER });
@@ -71,8 +71,8 @@ impl Desk {
         Self { agent: Agent::new(settings(consul), saved), now: Timestamp(1_000_000), generation: 10 }
     }
 
-    /// Gives an input; returns what is to be done, without what is to be saved or published. What instances left behind
-    /// is safe at once, and says nothing.
+    /// Handles an input and returns the outputs, except bookkeeping ones. Saving diagnostics completes immediately,
+    /// with no data.
     fn give(&mut self, input: Input) -> Vec<Output> {
         let mut outputs = self.give_alone(input);
         while let Some(n) = outputs.iter().position(|it| matches!(it, Output::Keep { .. })) {
@@ -82,7 +82,7 @@ impl Desk {
         outputs
     }
 
-    /// The same, and the keeping is among it.
+    /// Like `give`, but returns the requests to save diagnostics.
     fn give_alone(&mut self, input: Input) -> Vec<Output> {
         self.agent.handle(input, self.now);
         let dull = |it: &Output| {
@@ -136,7 +136,7 @@ impl Desk {
         self.give(Input::Listed { epoch: u64::MAX, containers: containers.iter().map(listed).collect() })
     }
 
-    /// Answers every inspection with this.
+    /// Delivers an inspection result.
     fn look(&mut self, n: u32, container: Container) -> Vec<Output> {
         self.give(Input::Inspected { instance: instance(n), epoch: u64::MAX, container: Ok(container) })
     }
@@ -171,7 +171,7 @@ fn is_inspect(outputs: &[Output], n: u32) -> bool {
 }
 
 #[test]
-fn an_instance_is_started_reported_stopped_removed_and_forgotten() {
+fn runs_full_instance_lifecycle() {
     let mut desk = Desk::new(false);
     assert_eq!(desk.assign(vec![order(1)]), [Output::Start { assignment: order(1) }]);
     assert_eq!(desk.done(1, Done::Now(running())), [report(1, 1, seen_running())]);
@@ -190,7 +190,7 @@ fn an_instance_is_started_reported_stopped_removed_and_forgotten() {
 }
 
 #[test]
-fn an_end_under_way_is_cut_short_when_there_is_less_time() {
+fn shorter_grace_period_speeds_up_pending_stop() {
     let mut desk = Desk::new(false);
     desk.assign(vec![order(1)]);
     desk.done(1, Done::Now(running()));
@@ -198,7 +198,7 @@ fn an_end_under_way_is_cut_short_when_there_is_less_time() {
     let patient = Assignment { kill_grace_ms: 600_000, ..stop(1) };
     assert_eq!(desk.assign(vec![patient.clone()]), [Output::Stop { instance: instance(1), grace_ms: 600_000 }]);
     desk.pass(4_000);
-    assert_eq!(desk.assign(vec![Assignment { kill_grace_ms: 900_000, ..stop(1) }]), [], "more time is not given");
+    assert_eq!(desk.assign(vec![Assignment { kill_grace_ms: 900_000, ..stop(1) }]), [], "the grace period is never extended");
     assert_eq!(desk.assign(vec![Assignment { kill_grace_ms: 10_000, ..stop(1) }]), []);
     assert!(desk.agent.wake_at() <= Some(desk.now.plus_ms(6_000)));
     assert_eq!(desk.pass(5_999), []);
@@ -211,11 +211,11 @@ fn an_end_under_way_is_cut_short_when_there_is_less_time() {
     desk.acknowledge();
     desk.assign(vec![patient]);
     desk.pass(30_000);
-    assert_eq!(desk.assign(vec![stop(1)]), [Output::Kill { instance: instance(1) }], "it has had its time");
+    assert_eq!(desk.assign(vec![stop(1)]), [Output::Kill { instance: instance(1) }], "the new grace period has already passed");
 }
 
 #[test]
-fn a_container_that_ends_is_reported_and_kept_until_its_removal_is_ordered() {
+fn reports_exit_and_keeps_container_until_told_to_remove() {
     for (container, kind, message) in
         [(exited(0), EndKind::Finished, "exited with code 0"), (exited(3), EndKind::Failed, "exited with code 3")]
     {
@@ -234,7 +234,7 @@ fn a_container_that_ends_is_reported_and_kept_until_its_removal_is_ordered() {
 }
 
 #[test]
-fn the_end_of_a_container_that_ran_is_believed_without_a_look() {
+fn trusts_exit_event_without_inspecting() {
     let died = |code, out_of_memory| Input::Died {
         instance: instance(1),
         exit: Exit { code: Some(code), out_of_memory, ..Exit::default() },
@@ -244,30 +244,30 @@ fn the_end_of_a_container_that_ran_is_believed_without_a_look() {
         desk.assign(vec![order(1)]);
         desk.done(1, Done::Now(running()));
         desk.acknowledge();
-        assert!(is_inspect(&desk.give(Input::Hint { instance: instance(1) }), 1), "a look is under way");
+        assert!(is_inspect(&desk.give(Input::Hint { instance: instance(1) }), 1), "an inspection is in progress");
         let told = desk.give(input.clone());
         let [Output::Report { observations, .. }] = &told[..] else { panic!("{told:?}") };
         let Seen::Ended(end) = &observations[0].seen else { panic!("{observations:?}") };
         assert_eq!((end.kind, end.exit_code), (kind, Some(code)));
         desk.acknowledge();
-        assert_eq!(desk.look(1, running()), [], "what that look found is of before");
-        assert_eq!(desk.give(input), [], "an end is told once");
+        assert_eq!(desk.look(1, running()), [], "that inspection is stale");
+        assert_eq!(desk.give(input), [], "an exit is reported once");
         assert_eq!(desk.agent.counts().ended, 1);
     }
 }
 
 #[test]
-fn the_end_of_a_container_that_is_worked_on_is_a_hint() {
+fn exit_event_during_an_operation_triggers_inspection() {
     let died = || Input::Died { instance: instance(1), exit: Exit { code: Some(0), ..Exit::default() } };
     let mut desk = Desk::new(false);
-    assert_eq!(desk.give(died()), [], "nobody speaks of it");
+    assert_eq!(desk.give(died()), [], "the instance is not assigned");
     desk.assign(vec![order(1)]);
-    assert_eq!(desk.give(died()), [], "its start is under way");
-    assert!(is_inspect(&desk.done(1, Done::Now(running())), 1), "and is looked at afterwards");
+    assert_eq!(desk.give(died()), [], "its start is in progress");
+    assert!(is_inspect(&desk.done(1, Done::Now(running())), 1), "it is inspected afterwards");
 }
 
 #[test]
-fn what_docker_refuses_to_start_has_ended_and_leaves_nothing() {
+fn rejected_start_is_reported_and_cleaned_up() {
     let mut desk = Desk::new(false);
     desk.assign(vec![order(1)]);
     let message = "no such image: web:1".to_owned();
@@ -280,7 +280,7 @@ fn what_docker_refuses_to_start_has_ended_and_leaves_nothing() {
 }
 
 #[test]
-fn while_docker_is_away_starts_wait_and_nothing_ends() {
+fn docker_outage_delays_starts_and_stops_nothing() {
     let mut desk = Desk::new(false);
     desk.assign(vec![order(1)]);
     desk.done(1, Done::Now(running()));
@@ -302,7 +302,7 @@ fn while_docker_is_away_starts_wait_and_nothing_ends() {
 }
 
 #[test]
-fn a_full_disk_refuses_the_start_and_the_node_for_a_while() {
+fn full_disk_fails_start_and_degrades_node_temporarily() {
     let mut desk = Desk::new(false);
     desk.assign(vec![order(1)]);
     let full = Done::Full { message: "no space left on device".into(), container: Container::Absent };
@@ -314,7 +314,7 @@ fn a_full_disk_refuses_the_start_and_the_node_for_a_while() {
 }
 
 #[test]
-fn a_disk_that_fills_closes_the_node_until_there_is_room_again() {
+fn disk_pressure_degrades_node_until_space_is_freed() {
     let mut desk = Desk::new(false);
     let mut closes = |used, max| match &desk.give(Input::Filled { used, max })[..] {
         [] => None,
@@ -323,13 +323,13 @@ fn a_disk_that_fills_closes_the_node_until_there_is_room_again() {
     };
     assert_eq!(closes(84, 85), None);
     assert_eq!(closes(85, 85), Some(Some(NodeCondition::DiskPressure)));
-    assert_eq!((closes(99, 85), closes(80, 85)), (None, None), "that is told once");
+    assert_eq!((closes(99, 85), closes(80, 85)), (None, None), "it is reported once");
     assert_eq!(closes(79, 85), Some(None));
-    assert_eq!(closes(100, 100), None, "its operator wants it to be filled");
+    assert_eq!(closes(100, 100), None, "a threshold of 100 disables the check");
 }
 
 #[test]
-fn a_node_whose_hands_are_tied_says_so_and_what_is_worse_comes_first() {
+fn reports_stalled_disk_and_prefers_worse_condition() {
     let mut desk = Desk::new(false);
     let tied = |it: Option<&str>| Input::Tied { reason: it.map(str::to_owned) };
     let degraded = |it: Option<&str>| [Output::Degraded { reason: it.map(str::to_owned), mute: None }];
@@ -340,13 +340,13 @@ fn a_node_whose_hands_are_tied_says_so_and_what_is_worse_comes_first() {
     }
     desk.give(Input::Disconnected);
     let away = "Docker does not answer: timed out";
-    assert_eq!(desk.give(Input::Connected { cluster: CLUSTER }), degraded(Some(away)), "each leader is told");
+    assert_eq!(desk.give(Input::Connected { cluster: CLUSTER }), degraded(Some(away)), "it is reported to each leader");
     assert_eq!(desk.list(&[]), degraded(Some("the disk hangs")));
     assert_eq!(desk.give(tied(None)), degraded(None));
 }
 
 #[test]
-fn a_report_fits_into_a_command_whatever_there_is_to_tell() {
+fn reports_stay_within_command_size_limit() {
     let mut desk = Desk::new(false);
     desk.assign((1..=500).map(order).collect());
     let noise = "x".repeat(1 << 20);
@@ -368,17 +368,17 @@ fn a_report_fits_into_a_command_whatever_there_is_to_tell() {
             told.extend(observations.into_iter().map(|it| (it.instance, it.seen)));
         }
     }
-    assert_eq!(told.len(), 500, "all of it is told in the end");
+    assert_eq!(told.len(), 500, "every instance is eventually reported");
 }
 
 #[test]
-fn a_container_that_was_started_and_is_gone_has_vanished_after_a_second_look() {
+fn missing_container_is_reported_after_inspection() {
     let vanished = ended(EndKind::Vanished, None, "its container is gone, and Ekiden did not remove it");
     let mut desk = Desk::new(false);
     desk.assign(vec![order(1)]);
     desk.done(1, Done::Now(running()));
     desk.acknowledge();
-    assert!(is_inspect(&desk.list(&[]), 1), "a list alone is not believed");
+    assert!(is_inspect(&desk.list(&[]), 1), "a listing alone is not trusted");
     assert_eq!(desk.look(1, Container::Absent), [report(2, 1, vanished.clone())]);
 
     let mut desk = Desk::new(false);
@@ -388,7 +388,7 @@ fn a_container_that_was_started_and_is_gone_has_vanished_after_a_second_look() {
 }
 
 #[test]
-fn a_restarted_agent_adopts_what_runs_and_starts_only_what_a_scheduler_confirms() {
+fn restarted_agent_adopts_containers_and_starts_only_confirmed_ones() {
     let mut desk = Desk::new(true);
     let mut spec = testing::app("/web", 1);
     spec.policy.health_checks = vec![HealthCheck {
@@ -412,12 +412,12 @@ fn a_restarted_agent_adopts_what_runs_and_starts_only_what_a_scheduler_confirms(
     assert_eq!(desk.agent.cluster(), Some(CLUSTER));
     desk.agent.handle(Input::Tick, desk.now);
     let first = desk.agent.drain();
-    assert!(matches!(first[..], [Output::List { .. }]), "Consul is not touched before Docker was asked: {first:?}");
+    assert!(matches!(first[..], [Output::List { .. }]), "Consul is not updated before Docker is listed: {first:?}");
     let listing = Listing::Running { ip: None, ipv6: None };
     let containers = vec![Listed { instance: instance(1), listing, maker: maker() }];
     desk.agent.handle(Input::Listed { epoch: u64::MAX, containers }, desk.now);
-    let wish = published(&desk.agent.drain()).expect("a wish");
-    assert!(wish.services.contains_key(&instance(1).to_string()), "healthy before is healthy still");
+    let wish = published(&desk.agent.drain()).expect("a Consul update");
+    assert!(wish.services.contains_key(&instance(1).to_string()), "it stays healthy across the restart");
     let confirmed = desk.pass(60_000);
     assert!(!confirmed.iter().any(|it| matches!(it, Output::Start { .. } | Output::Stop { .. })), "{confirmed:?}");
     desk.give(Input::Connected { cluster: CLUSTER });
@@ -425,11 +425,11 @@ fn a_restarted_agent_adopts_what_runs_and_starts_only_what_a_scheduler_confirms(
     all[0].started = true;
     let outputs = desk.assign_all(all);
     let starts: Vec<_> = outputs.iter().filter(|it| matches!(it, Output::Start { .. })).collect();
-    assert_eq!(starts, [&Output::Start { assignment: order(3) }], "the second has ended and stays so");
+    assert_eq!(starts, [&Output::Start { assignment: order(3) }], "instance 2 has exited and is not restarted");
 }
 
 #[test]
-fn an_unspoken_instance_or_container_is_left_alone() {
+fn leaves_unassigned_containers_alone() {
     let mut desk = Desk::new(true);
     desk.assign(vec![order(1)]);
     desk.done(1, Done::Now(running()));
@@ -446,14 +446,14 @@ fn an_unspoken_instance_or_container_is_left_alone() {
         desk.pass(10_000);
     }
     assert_eq!(desk.agent.counts().quarantined, 3);
-    assert_eq!(desk.agent.counts().serving, 0, "and nobody is sent to it");
+    assert_eq!(desk.agent.counts().serving, 0, "orphans get no traffic");
     let adopted = desk.assign(vec![stop(9)]);
-    assert!(is_inspect(&adopted, 9), "an order ends it after all: {adopted:?}");
+    assert!(is_inspect(&adopted, 9), "an explicit stop applies to an orphan: {adopted:?}");
     assert_eq!(desk.look(9, running()).len(), 1);
 }
 
 #[test]
-fn an_older_control_plane_is_not_obeyed() {
+fn ignores_older_control_plane() {
     let mut desk = Desk::new(false);
     desk.assign(vec![order(1)]);
     desk.done(1, Done::Now(running()));
@@ -471,7 +471,7 @@ fn an_older_control_plane_is_not_obeyed() {
 }
 
 #[test]
-fn a_stop_calls_off_a_start_that_waits_for_its_image() {
+fn stop_cancels_start_during_image_pull() {
     let mut desk = Desk::new(false);
     desk.assign(vec![order(1)]);
     let pulling = Input::Progress { instance: instance(1), message: "pulling image web:1".into() };
@@ -483,12 +483,12 @@ fn a_stop_calls_off_a_start_that_waits_for_its_image() {
 }
 
 #[test]
-fn an_instance_leaves_consul_before_it_is_stopped() {
+fn deregisters_from_consul_before_stopping() {
     let deployed = || {
         let mut desk = Desk::new(true);
         desk.assign(vec![order(1)]);
         desk.agent.handle(Input::Done { instance: instance(1), result: Done::Now(running()) }, desk.now);
-        let wish = published(&desk.agent.drain()).expect("a wish");
+        let wish = published(&desk.agent.drain()).expect("a Consul update");
         assert_eq!(wish.services.len(), 1);
         desk.agent.handle(
             Input::Assigned {
@@ -513,19 +513,19 @@ fn an_instance_leaves_consul_before_it_is_stopped() {
     assert_eq!(desk.pass(1), stop, "after the drain");
     let mut desk = deployed();
     assert_eq!(desk.pass(999), []);
-    assert_eq!(desk.pass(1), stop, "a silent Consul delays it for a second");
+    assert_eq!(desk.pass(1), stop, "an unresponsive Consul delays it by one second");
     let away = || Input::PublishFailed { reason: "connection refused".to_owned() };
     let told = |mute: Option<&str>| Output::Degraded { reason: None, mute: mute.map(str::to_owned) };
     let [stop] = stop;
     let mut desk = deployed();
     assert_eq!(desk.give(away()), [told(Some("connection refused"))]);
-    assert_eq!(desk.give(away()), [], "that is told once");
-    assert_eq!(desk.pass(250), [stop], "a dead Consul delays it no longer than one that has let go");
+    assert_eq!(desk.give(away()), [], "it is reported once");
+    assert_eq!(desk.pass(250), [stop], "a failed deregistration delays it no longer than a successful one");
     assert_eq!(desk.give(Input::Published { revision: 3 }), [told(None)]);
 }
 
 #[test]
-fn a_stuck_container_is_tried_again_with_growing_pauses() {
+fn retries_stuck_container_with_backoff() {
     let mut desk = Desk::new(false);
     desk.assign(vec![order(1)]);
     desk.done(1, Done::Now(running()));
@@ -542,7 +542,7 @@ fn a_stuck_container_is_tried_again_with_growing_pauses() {
 }
 
 #[test]
-fn a_removed_container_that_turns_up_after_all_is_removed_again() {
+fn removes_container_that_reappears() {
     let mut desk = Desk::new(false);
     desk.assign(vec![stop(1)]);
     desk.acknowledge();
@@ -554,7 +554,7 @@ fn a_removed_container_that_turns_up_after_all_is_removed_again() {
 }
 
 #[test]
-fn an_old_look_does_not_hide_a_newer_operation() {
+fn stale_inspection_does_not_override_newer_operation() {
     let mut desk = Desk::new(false);
     desk.assign(vec![order(1)]);
     desk.done(1, Done::Now(running()));
@@ -565,7 +565,7 @@ fn an_old_look_does_not_hide_a_newer_operation() {
 }
 
 #[test]
-fn a_wish_is_published_again_once_a_scheduler_has_spoken() {
+fn republishes_services_after_first_assignments() {
     let mut desk = Desk::remembering(true, Saved::default());
     let mut publications = Vec::new();
     let list = Input::Listed { epoch: u64::MAX, containers: vec![] };
@@ -577,7 +577,7 @@ fn a_wish_is_published_again_once_a_scheduler_has_spoken() {
             _ => None,
         }));
     }
-    // At generation 0 every entry in Consul would be newer than the wish, and stay.
+    // At generation 0, every existing Consul entry would count as newer and be kept.
     assert_eq!(publications, [(1, 0), (2, 50)]);
 }
 

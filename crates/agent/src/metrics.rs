@@ -1,4 +1,4 @@
-//! What an agent counts and measures; never labelled by instance.
+//! The agent's metrics. None are labelled by instance.
 
 use agent_core::{Counts, Outcome};
 use prometheus::{
@@ -6,7 +6,7 @@ use prometheus::{
 };
 use std::time::Duration;
 
-/// The agent's metrics. Clones count together.
+/// The agent's metrics. Clones share them.
 #[derive(Clone, Debug)]
 pub(crate) struct Metrics {
     docker: HistogramVec,
@@ -21,33 +21,34 @@ pub(crate) struct Metrics {
 }
 
 impl Metrics {
-    /// Registers them all.
+    /// Creates and registers the metrics.
     pub(crate) fn new(registry: &Registry) -> Result<Self, prometheus::Error> {
         let buckets = exponential_buckets(0.001, 2.0, 17)?;
-        let opts = HistogramOpts::new("ekiden_agent_docker_seconds", "Duration of calls of the Docker engine.");
+        let opts = HistogramOpts::new("ekiden_agent_docker_seconds", "Duration of Docker API calls.");
         let metrics = Self {
             docker: HistogramVec::new(opts.buckets(buckets), &["operation", "result"])?,
             instances: IntGaugeVec::new(
-                Opts::new("ekiden_agent_instances", "Instances on this node by state; serving ones run as well."),
+                Opts::new("ekiden_agent_instances", "Instances on this node by state. Serving (healthy) instances also count as running."),
                 &["state"],
             )?,
             quarantined: IntGauge::new(
                 "ekiden_agent_quarantined",
-                "Containers of this cluster and node that no member speaks of; they are left alone.",
+                "Orphaned containers on this node: they belong to this cluster but have no assignment, and are left \
+                 alone.",
             )?,
             probes: IntCounterVec::new(Opts::new("ekiden_agent_probes_total", "Health check probes."), &["result"])?,
             consul: IntCounterVec::new(
                 Opts::new("ekiden_agent_consul_requests_total", "Requests to the Consul agent."),
                 &["operation", "result"],
             )?,
-            connected: IntGauge::new("ekiden_agent_connected", "Whether a member has taken this agent in.")?,
+            connected: IntGauge::new("ekiden_agent_connected", "Whether the agent is connected to the control plane.")?,
             certificate_until: IntGauge::new(
                 "ekiden_agent_certificate_until_seconds",
-                "Until when the agent's certificate is good, in seconds since 1970.",
+                "Expiry time of the agent's certificate, in Unix seconds.",
             )?,
             authorities: IntGauge::new(
                 "ekiden_agent_authorities",
-                "How many authorities the agent believes; more than one while another takes the place of the first.",
+                "Number of CAs that the agent trusts; more than one during a CA rotation.",
             )?,
             reports: IntCounter::new("ekiden_agent_reports_total", "Reports sent to the cluster.")?,
         };
@@ -63,18 +64,18 @@ impl Metrics {
         Ok(metrics)
     }
 
-    /// A call of the Docker engine took so long.
+    /// Records the duration of a Docker call.
     pub(crate) fn docker(&self, operation: &str, result: &str, took: Duration) {
         self.docker.with_label_values(&[operation, result]).observe(took.as_secs_f64());
     }
 
-    /// The agent's certificate is good until then, seconds since 1970, and it believes so many authorities.
+    /// Records the certificate's expiry in Unix seconds and the number of trusted CAs.
     pub(crate) fn certificate(&self, until: i64, n_authorities: usize) {
         self.certificate_until.set(until);
         self.authorities.set(n_authorities as i64);
     }
 
-    /// So many instances there are.
+    /// Records the instance counts.
     pub(crate) fn instances(&self, counts: Counts) {
         for (state, count) in [
             ("staging", counts.staging),
@@ -88,7 +89,7 @@ impl Metrics {
         self.quarantined.set(counts.quarantined as i64);
     }
 
-    /// A probe was answered.
+    /// Counts a probe result.
     pub(crate) fn probe(&self, outcome: &Outcome) {
         let result = match outcome {
             Outcome::Success => "success",
@@ -98,17 +99,17 @@ impl Metrics {
         self.probes.with_label_values(&[result]).inc();
     }
 
-    /// A request to the Consul agent was answered, or not.
+    /// Counts a Consul request.
     pub(crate) fn consul(&self, operation: &str, ok: bool) {
         self.consul.with_label_values(&[operation, if ok { "ok" } else { "failed" }]).inc();
     }
 
-    /// A member has taken the agent in, or is gone.
+    /// Records whether the agent is connected.
     pub(crate) fn connected(&self, connected: bool) {
         self.connected.set(i64::from(connected));
     }
 
-    /// A report was sent.
+    /// Counts a sent report.
     pub(crate) fn report(&self) {
         self.reports.inc();
     }

@@ -1,16 +1,16 @@
-//! How tests wait for what other processes bring about, whenever those get the processor.
+//! Polling for tests that wait on other processes.
 //!
-//! That includes what a test has closed itself: a child that another test starts has all files, locks and sockets of
-//! this process until it has become its program.
+//! Even closing a file needs a wait: a child that another test forks holds this process's files, locks and sockets
+//! until it calls `exec`.
 
 use std::time::{Duration, Instant};
 
-/// Comes back as soon as something holds; panics if it does not within a minute.
+/// Polls until `holds` returns true. Panics after a minute.
 #[track_caller]
 pub(crate) fn until(what: &str, mut holds: impl FnMut() -> bool) {
     let begun = Instant::now();
     while !holds() {
-        assert!(begun.elapsed() < Duration::from_mins(1), "waited in vain until {what}");
+        assert!(begun.elapsed() < Duration::from_mins(1), "timed out waiting until {what}");
         std::thread::sleep(Duration::from_millis(5));
     }
 }

@@ -1,4 +1,4 @@
-//! What instances are asked: health checks and readiness checks, within their time.
+//! Runs health and readiness checks.
 
 mod listeners;
 mod tcp;
@@ -15,26 +15,26 @@ use tcp::TcpCheck;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::{Instant, timeout_at};
 
-/// So much of an answer to a readiness check is kept, bytes.
+/// Bytes of a readiness response body to keep.
 const MAX_BODY: usize = 1_000;
 
-/// So much of an answer to a health check that failed is kept, bytes.
+/// Bytes of a failed health check's response body to keep.
 const MAX_FAILED_BODY: usize = 1_000;
 
-/// No longer content type is kept, bytes.
+/// Bytes of the content type to keep.
 const MAX_CONTENT_TYPE: usize = 200;
 
-/// Asks instances. Clones share everything.
+/// Runs checks against instances. Clones share state.
 #[derive(Clone)]
 pub(crate) struct Asker {
     tls: Tls,
 }
 
-/// Why there was no answer.
+/// Why a request got no response.
 struct Silence {
-    /// For people.
+    /// The error message.
     why: String,
-    /// Nobody listens there.
+    /// Whether the connection was refused.
     refused: bool,
 }
 
@@ -50,7 +50,7 @@ impl From<Silence> for Outcome {
     }
 }
 
-/// An HTTP answer, as far as it is of interest.
+/// The relevant parts of an HTTP response.
 struct Answer {
     status: StatusCode,
     content_type: String,
@@ -58,13 +58,12 @@ struct Answer {
 }
 
 impl Asker {
-    /// One that can be used for all instances.
     pub(crate) fn new() -> Self {
-        // An instance's certificate names a service, not the address that is asked; Marathon does not verify either.
+        // An instance's certificate names a service, not the probed address. Marathon does not verify it either.
         Self { tls: Tls::trusting_anybody() }
     }
 
-    /// Asks whether an instance is healthy; ends within `deadline`, and a little later where Docker is asked.
+    /// Runs a health check. Returns within `deadline`, or slightly later if it must call Docker.
     pub(crate) async fn probe(
         &self,
         docker: &Docker,
@@ -86,7 +85,7 @@ impl Asker {
                 }
                 let is_shown = !body.is_empty() && (!host_network || is_its_own(docker, instance, get).await);
                 let body = if is_shown { String::from_utf8_lossy(&body).into_owned() } else { String::new() };
-                Outcome::Answered(Failed { status: status.as_u16(), cause: format!("answered {status}"), body })
+                Outcome::Answered(Failed { status: status.as_u16(), cause: format!("returned {status}"), body })
             }
             Probe::Tcp { host, port, forwarded_to, host_network } => {
                 let check = TcpCheck { docker, instance, host, port: *port, timeout: deadline };
@@ -100,9 +99,8 @@ impl Asker {
         }
     }
 
-    /// Asks whether an instance is ready. `sharer` is one that shares the node's network: what answers at its port may
-    /// be any program of the node, and only an answer of the instance's own is shown, so that no app can read by its
-    /// readiness check what the node's services say (SEC-10).
+    /// Runs a readiness check. `sharer` is set for an instance on the host network, where any process may own the port.
+    /// The body is then returned only if the instance owns it, so that an app cannot read other services' responses.
     pub(crate) async fn ready(
         &self,
         get: &Get,
@@ -115,15 +113,15 @@ impl Asker {
         if let Some((docker, instance)) = sharer
             && !is_its_own(docker, instance, get).await
         {
-            let body = "(not shown: it is not known to be the instance that answers at this port of the node)";
+            let body = "(hidden: cannot verify that this port on the node belongs to the instance)";
             return Ok(ReadinessResponse { status, content_type: "text/plain".to_owned(), body: body.to_owned() });
         }
         let body = String::from_utf8_lossy(&body).into_owned();
         Ok(ReadinessResponse { status, content_type, body })
     }
 
-    /// `GET path`, and at most so much of the body, as far as it comes in time; none of it is waited for where the status
-    /// wants none. Redirects are not followed: a check asks the instance and nobody else (SEC-10).
+    /// Sends a `GET` request. If `wants_body`, reads up to `max_body` bytes until the deadline. Never follows
+    /// redirects, so a check can reach only its own instance.
     async fn get(
         &self,
         get: &Get,
@@ -158,17 +156,16 @@ impl Asker {
     }
 }
 
-/// Whether this is no success of a health check.
+/// Returns whether this status fails a health check.
 fn is_failure(status: StatusCode) -> bool {
     !(status.is_success() || status.is_redirection())
 }
 
-/// Whether nobody listens there.
 fn is_refusal(error: &std::io::Error) -> bool {
     error.kind() == std::io::ErrorKind::ConnectionRefused
 }
 
-/// Whether it is the instance, and nobody else of the node, who listens where it was asked.
+/// Returns whether only the instance listens on the probed address.
 async fn is_its_own(docker: &Docker, instance: InstanceId, get: &Get) -> bool {
     let (Ok(containers), Ok(addresses)) =
         (docker.first_processes(instance).await, lookup_host((get.host.as_str(), get.port)).await)
@@ -187,13 +184,13 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(&bytes[..bytes.len().min(MAX_CONTENT_TYPE)]).into_owned()
 }
 
-/// `host:port`, an IPv6 address in brackets.
+/// Formats `host:port`, with brackets around an IPv6 address.
 fn authority(get: &Get) -> String {
     if get.host.contains(':') { format!("[{}]:{}", get.host, get.port) } else { format!("{}:{}", get.host, get.port) }
 }
 
 fn late(deadline: Duration) -> String {
-    format!("no answer within {} ms", deadline.as_millis())
+    format!("no response within {} ms", deadline.as_millis())
 }
 
 #[cfg(test)]
@@ -202,7 +199,7 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpListener;
 
-    /// A server that gives every connection this answer; tells how often it was asked.
+    /// Starts a server that sends `answer` on every connection, and counts the connections.
     async fn server(answer: &'static str) -> (Get, tokio::sync::watch::Receiver<u32>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
@@ -221,7 +218,7 @@ mod tests {
     const SECOND: Duration = Duration::from_secs(1);
 
     #[tokio::test]
-    async fn an_answer_has_status_type_and_the_first_of_its_body() {
+    async fn response_has_status_type_and_truncated_body() {
         let long: &'static str =
             format!("HTTP/1.1 503 Busy\r\ncontent-type: text/x\r\ncontent-length: 5000\r\n\r\n{}", "x".repeat(5000))
                 .leak();
@@ -231,7 +228,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_body_that_does_not_end_takes_the_status_away_from_nobody() {
+    async fn stalled_body_still_yields_status() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let get = Get { host: "127.0.0.1".into(), port, path: "/".into(), tls: false };
@@ -246,8 +243,8 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn where_nobody_listens_is_told_from_where_nothing_is_said() {
-        // It keeps others from the port, and does not listen.
+    async fn distinguishes_refused_connection_from_no_response() {
+        // Reserve the port without listening on it.
         let socket = tokio::net::TcpSocket::new_v4().unwrap();
         socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
         let port = socket.local_addr().unwrap().port();
@@ -263,7 +260,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn redirects_are_an_answer_and_are_not_followed() {
+    async fn does_not_follow_redirects() {
         let (target, asked) = server("HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await;
         let redirect: &'static str =
             format!("HTTP/1.1 302 Found\r\nlocation: http://127.0.0.1:{}/\r\ncontent-length: 0\r\n\r\n", target.port)
@@ -274,14 +271,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_server_without_tls_is_no_answer_to_a_question_by_tls() {
+    async fn https_check_fails_against_plain_http() {
         let (get, _) = server("HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await;
         let answer = Asker::new().ready(&Get { tls: true, ..get.clone() }, SECOND, None).await;
         let message = answer.unwrap_err();
         assert!(message.starts_with(&format!("GET https://127.0.0.1:{}/ready: ", get.port)), "{message}");
     }
 
-    /// A server with a certificate that nobody signed for this address.
+    /// A server with a self-signed certificate for another name.
     struct TlsServer(std::process::Child, u16);
 
     impl TlsServer {
@@ -310,7 +307,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_certificate_need_not_be_of_the_address_that_is_asked() {
+    async fn does_not_verify_instance_certificates() {
         let dir = tempfile::tempdir().unwrap();
         let Some(server) = TlsServer::new(dir.path()) else {
             eprintln!("skipped: no openssl");
@@ -331,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn an_ipv6_address_stands_in_brackets() {
+    fn brackets_ipv6_addresses() {
         let get = Get { host: "fd00::2".into(), port: 80, path: "/".into(), tls: false };
         assert_eq!(authority(&get), "[fd00::2]:80");
     }

@@ -1,45 +1,44 @@
-//! Processes of this machine, as `/proc` shows them: those that carry a mark.
+//! Finds and kills tagged processes on the host through `/proc`.
 //!
-//! What runs inside of a container by the agent's wish carries a mark in its environment, which children inherit, also
-//! those that leave their session or their parent. It is found by that mark and ended from outside: an image need not
-//! have a shell, or `kill`, for that, and nothing in it can refuse.
+//! Commands that the agent runs in a container carry a tag in their environment. Children inherit it, even if they
+//! leave their session or parent. The agent kills them from the host, so the image needs no shell or `kill`, and
+//! nothing in it can interfere.
 
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::time::{Duration, Instant};
 
-/// The environment variable that has the mark.
+/// The environment variable that holds the tag.
 pub(crate) const MARK: &str = "EKIDEN_CHECK";
 
-/// What was signalled is looked for again after this: the kernel ends a process within microseconds, unless it waits
-/// for a disk.
+/// The polling interval after a signal. A process exits within microseconds unless it is blocked on I/O.
 const LOOK_AGAIN: Duration = Duration::from_millis(5);
 
-/// What does not end within this waits for a disk or a network file system, and ends when that answers.
+/// A process that outlasts this is blocked on a disk or network file system, and exits when that responds.
 const END_WITHIN: Duration = Duration::from_secs(5);
 
-/// A parent that waits for its children learns of an end at once; one that does not within this waits for none.
+/// A parent that has not reaped a child within this time is assumed never to do so.
 const REAPED_WITHIN: Duration = Duration::from_millis(200);
 
-/// One process for ever: its number, and when it began, in the kernel's ticks.
+/// A unique process identity: its PID and its start time in clock ticks.
 pub(crate) type Name = (i32, u64);
 
-/// A process, as far as it is of interest.
+/// The relevant fields of `/proc/PID/stat`.
 #[derive(Clone, Copy, Debug)]
 struct Process {
     parent: i32,
     session: i32,
-    /// When it began, in the kernel's ticks: with its number it names one process for ever.
+    /// The start time in clock ticks.
     began: u64,
-    /// It has ended, and its parent has not asked how.
+    /// It has exited but has not been reaped.
     over: bool,
 }
 
-/// All processes that carry a mark which `is_ours` knows, and their descendants.
+/// Returns the processes whose tag matches `is_ours`, and their descendants.
 fn carriers(is_ours: &dyn Fn(&str) -> bool, since: Option<i32>, sessions: &mut BTreeSet<i32>) -> BTreeMap<i32, u64> {
     let last = last_pid();
-    // Numbers are given in a circle: what came of a process has one between its own and the last.
+    // PIDs wrap around: descendants lie between the first PID and the last one assigned.
     let is_later = |pid: &i32| match (since, last) {
         (Some(first), Some(last)) if first <= last => (first..=last).contains(pid),
         (Some(first), Some(last)) => *pid >= first || *pid <= last,
@@ -56,7 +55,7 @@ fn carriers(is_ours: &dyn Fn(&str) -> bool, since: Option<i32>, sessions: &mut B
             }
         }
     }
-    // Who has another environment is known by its parent, or by its session.
+    // Processes that replaced their environment are found by parent or session.
     loop {
         let more: Vec<_> = alive()
             .filter(|(pid, it)| {
@@ -76,11 +75,11 @@ fn carriers(is_ours: &dyn Fn(&str) -> bool, since: Option<i32>, sessions: &mut B
     }
 }
 
-/// Ends whatever carries a mark, with all that came of it; comes back when nothing of it runs any more, and tells what
-/// was ended. `first` is the process that was given the mark, where that is known: nothing older is looked at then.
+/// Kills all tagged processes and their descendants, waits for them to exit, and returns them. If `first`, the
+/// originally tagged process, is known, older processes are skipped.
 ///
 /// # Errors
-/// How many are left after some seconds, or may not be ended.
+/// Returns the number of processes that remain after a timeout.
 pub(crate) async fn end(
     is_ours: impl Fn(&str) -> bool + Send + Sync,
     first: Option<i32>,
@@ -99,7 +98,7 @@ pub(crate) async fn end(
         let new: Vec<(i32, u64)> =
             found.iter().map(|(pid, began)| (*pid, *began)).filter(|it| !stopped.contains(it)).collect();
         if new.is_empty() {
-            // All stand still: none of them can make another while they are ended.
+            // All are stopped now, so none can fork while they are killed.
             for (pid, began) in found {
                 signal(pid, began, Signal::KILL);
             }
@@ -112,8 +111,8 @@ pub(crate) async fn end(
     }
 }
 
-/// Those of the ended processes that stay in the kernel's list, because their parent does not ask how they ended: where
-/// it is the first one of a container, that is for as long as the container runs.
+/// Returns the killed processes that remain as zombies. If their parent is a container's PID 1, they remain for the
+/// life of the container.
 pub(crate) async fn unreaped(ended: &BTreeSet<Name>) -> BTreeSet<Name> {
     let begun = Instant::now();
     loop {
@@ -125,27 +124,27 @@ pub(crate) async fn unreaped(ended: &BTreeSet<Name>) -> BTreeSet<Name> {
     }
 }
 
-/// Whether a process has ended and is still in the kernel's list.
+/// Returns whether a process is a zombie.
 pub(crate) fn is_unreaped((pid, began): Name) -> bool {
     look(pid).is_some_and(|it| it.over && it.began == began)
 }
 
-/// Whether this process, on this machine, carries this mark.
+/// Returns whether the host process `pid` has this tag.
 pub(crate) fn carries(pid: i32, mark: &str) -> bool {
     mark_of(pid).is_some_and(|it| it == mark)
 }
 
-/// Signals the process that has this number and began then, and no other.
+/// Signals a process only if its start time matches, which guards against PID reuse.
 fn signal(pid: i32, began: u64, signal: Signal) {
     let Some(number) = Pid::from_raw(pid) else { return };
-    // What is opened is one process for ever; whether it is the right one is asked after that.
+    // Open the pidfd first, so that the check and the signal refer to the same process.
     let Ok(process) = pidfd_open(number, PidfdFlags::empty()) else { return };
     if look(pid).is_some_and(|it| it.began == began) {
         let _ = pidfd_send_signal(&process, signal);
     }
 }
 
-/// The numbers of all processes.
+/// Returns all PIDs.
 fn numbers() -> impl Iterator<Item = i32> {
     let entries = fs::read_dir("/proc").into_iter().flatten();
     entries.filter_map(|it| it.ok()?.file_name().to_str()?.parse().ok())
@@ -153,7 +152,7 @@ fn numbers() -> impl Iterator<Item = i32> {
 
 fn look(pid: i32) -> Option<Process> {
     let text = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    // A name may have spaces and brackets; behind the last bracket there are only fields.
+    // The command name may contain spaces and parentheses, so split at the last one.
     let fields: Vec<&str> = text.rsplit_once(')')?.1.split_ascii_whitespace().collect();
     let number = |n: usize| fields.get(n)?.parse().ok();
     Some(Process {
@@ -171,7 +170,7 @@ fn mark_of(pid: i32) -> Option<String> {
     Some(String::from_utf8_lossy(value).into_owned())
 }
 
-/// The number that was given last.
+/// Returns the most recently assigned PID.
 fn last_pid() -> Option<i32> {
     fs::read_to_string("/proc/loadavg").ok()?.split_ascii_whitespace().nth(4)?.parse().ok()
 }
@@ -182,7 +181,7 @@ mod tests {
     use crate::patience::until;
     use std::process::{Child, Command, Stdio};
 
-    /// Runs a command line with a mark; waits until it has written a line.
+    /// Runs a tagged shell command and waits for its first output.
     fn marked(mark: &str, line: &str) -> Child {
         let mut command = Command::new("sh");
         command.args(["-c", line]).env(MARK, mark).stdout(Stdio::piped());
@@ -193,7 +192,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_carries_a_mark_ends_with_all_that_came_of_it() {
+    async fn kills_tagged_processes_and_descendants() {
         let mark = format!("test-{}", std::process::id());
         let mut child = marked(
             &mark,
@@ -205,12 +204,12 @@ mod tests {
             let sleeps = |pid: i32| fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|it| it.starts_with(b"sleep"));
             carriers(&|it| it == mark, None, &mut BTreeSet::new()).into_iter().filter(|it| sleeps(it.0)).collect()
         };
-        // The shell does not wait for what it has sent to the background before it writes its line.
-        until("all six sleep", || sleepers().len() == 6);
+        // The shell prints its line before its background jobs have started.
+        until("all six `sleep` processes run", || sleepers().len() == 6);
         let before = sleepers();
         let ended = end(|it| it == mark, Some(child.id() as i32)).await.unwrap();
         assert!(ended.is_superset(&before), "{ended:?} of {before:?}");
-        // Its parent, which is this test, has not asked yet how it ended.
+        // This test is the parent and has not reaped it yet.
         let id = child.id() as i32;
         let is_child = |it: &Name| it.0 == id;
         assert!(unreaped(&ended).await.iter().any(is_child));

@@ -1,4 +1,4 @@
-//! Has the agent's certificate renewed in time, and at once where the cluster believes other authorities than the agent.
+//! Renews the agent's certificate before it expires, or promptly if the cluster's trusted CAs differ from the agent's.
 
 use crate::members::{self, Known};
 use crate::metrics::Metrics;
@@ -9,14 +9,13 @@ use std::time::{Duration, SystemTime};
 use tokio::sync::watch;
 use tokio::time::{interval, timeout};
 
-/// From one look at the certificate to the next. Agents count from their start: not all of them come at once where the
-/// authority is replaced.
+/// The check interval. It counts from each agent's start, which spreads out renewals during a CA rotation.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
 
-/// A member that has not answered by then does not.
+/// The timeout for one server.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
 
-/// Looks for as long as the agent runs; any member renews. `named` are those in the configuration.
+/// Checks the certificate periodically. Any server can renew it. `named` has the configured servers.
 pub(crate) async fn keep(identity: Identity, named: Vec<String>, known: watch::Receiver<Known>, metrics: Metrics) {
     let mut look = interval(LOOK_EVERY);
     let mut last_words = String::new();
@@ -29,13 +28,13 @@ pub(crate) async fn keep(identity: Identity, named: Vec<String>, known: watch::R
             Err(words) => words,
         };
         if !words.is_empty() && words != last_words {
-            tracing::error!(reason = words, valid = %identity.valid(), "the certificate is not renewed");
+            tracing::error!(reason = words, valid = %identity.valid(), "cannot renew the certificate");
         }
         last_words = words;
     }
 }
 
-/// Has it renewed if that is due: after half of its life, or because other `authorities` are believed.
+/// Renews the certificate if half its lifetime has passed or `authorities` differ from the trusted CAs.
 async fn keep_up(identity: &Identity, servers: &[String], authorities: &[String]) -> Result<(), String> {
     let (now, valid) = (SystemTime::now(), identity.valid());
     let is_behind = !authorities.is_empty() && identity.believes() != authorities;
@@ -45,15 +44,16 @@ async fn keep_up(identity: &Identity, servers: &[String], authorities: &[String]
     if !valid.has(now) {
         let (Role::Agent(number) | Role::Member(number)) = identity.subject().role;
         return Err(format!(
-            "it is not good any more, and no member will speak with this agent; containers run on. On the machine of a \
-             member: `ekiden server invite agent --node-id {number:016x}`, here what that prints, and start the agent again"
+            "it is expired or not yet valid, so servers reject this agent; containers keep running. Run `ekiden \
+             server join-token agent --node-id {number:016x}` on a server, run the printed command here, and restart \
+             the agent"
         ));
     }
-    let mut why = "there is no member to ask".to_owned();
+    let mut why = "no servers are known".to_owned();
     for server in servers {
-        match timeout(ANSWERED_WITHIN, renew(identity, server)).await.unwrap_or(Err("no answer".to_owned())) {
+        match timeout(ANSWERED_WITHIN, renew(identity, server)).await.unwrap_or(Err("timed out".to_owned())) {
             Ok(()) => {
-                tracing::info!(server, valid = %identity.valid(), "the certificate is renewed");
+                tracing::info!(server, valid = %identity.valid(), "renewed the certificate");
                 return Ok(());
             }
             Err(reason) => why = format!("{server}: {reason}"),
@@ -82,7 +82,7 @@ mod tests {
     use identity::{Authority, LIFETIME, Subject};
 
     #[tokio::test]
-    async fn a_certificate_is_renewed_at_half_of_its_life() {
+    async fn renews_certificate_at_half_of_its_lifetime() {
         let now = SystemTime::now();
         let (server, own) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let authority = Authority::found("test", now).unwrap();
@@ -96,7 +96,7 @@ mod tests {
         assert!(agent.valid().has(now) && agent.valid().is_half_over(now));
 
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        // The first of them does not answer.
+        // The first server is unreachable.
         let servers = vec!["127.0.0.1:1".to_owned(), listener.local_addr().unwrap().to_string()];
         let (_known, known) = watch::channel(Known::default());
         let metrics = Metrics::new(&prometheus::Registry::new()).unwrap();
@@ -104,15 +104,15 @@ mod tests {
         let stream = member.accept(listener.accept().await.unwrap().0).await.unwrap();
         let shown = stream.subject();
         let mut link = Link::new(stream);
-        let Greeting::<(), _>::Certify(application) = link.receive().await.unwrap() else { panic!("an application") };
+        let Greeting::<(), _>::Certify(application) = link.receive().await.unwrap() else { panic!("expected a certificate request") };
         link.send(&answer(&member, shown.as_ref(), &application, now, |_| Err(String::new()))).await.unwrap();
         let renewed = async {
             while agent.valid().is_half_over(now) {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         };
-        timeout(Duration::from_secs(20), renewed).await.expect("it is renewed");
-        assert_eq!(load(&own).valid(), agent.valid(), "and kept");
+        timeout(Duration::from_secs(20), renewed).await.expect("the certificate is renewed");
+        assert_eq!(load(&own).valid(), agent.valid(), "the new certificate is saved");
         keeping.abort();
     }
 }

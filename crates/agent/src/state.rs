@@ -1,7 +1,7 @@
-//! The agent's directory: its lock, its id, and what it was last told.
+//! The agent's data directory: its lock, node ID and saved assignments.
 //!
-//! The kept assignments are a convenience, not the truth: Docker knows what runs, the cluster knows what should. A
-//! file that cannot be read is set aside and the agent begins without (INV-R8).
+//! The saved assignments are only a cache: Docker knows what runs, and the cluster knows what should. An unreadable
+//! file is moved aside and never prevents startup.
 
 use crate::dirs::{make_private, private};
 use agent_core::Saved;
@@ -14,46 +14,46 @@ const LOCK: &str = "lock";
 const ID: &str = "id";
 const KEPT: &str = "assignments";
 
-/// The kept file's format.
+/// The format version of the assignments file.
 const FORMAT: u32 = 1;
 
-/// Why the agent's directory cannot be used.
+/// Why the data directory cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Another agent uses it.
-    #[error("another agent runs with the directory {}; each agent needs its own data_dir", dir.display())]
+    /// Another agent is using it.
+    #[error("another agent is using the directory {}; each agent needs its own data_dir", dir.display())]
     InUse {
         /// The directory.
         dir: PathBuf,
     },
-    /// It is the directory of another node than its certificate is for.
+    /// The directory and the certificate belong to different nodes.
     #[error(
-        "{} is the directory of node {known:016x}, and its certificate is for node {certified:016x}: join again with an \
-         invitation for that node (`ekiden server invite agent --node-id {known:016x}`)", dir.display()
+        "{} belongs to node {known:016x}, but its certificate is for node {certified:016x}: join again with a token \
+         from `ekiden server join-token agent --node-id {known:016x}`", dir.display()
     )]
     Other {
         /// The directory.
         dir: PathBuf,
-        /// Whose it is.
+        /// The node ID in the directory.
         known: u64,
-        /// Whom the certificate is for.
+        /// The node ID in the certificate.
         certified: u64,
     },
     /// A file could not be read or written.
-    #[error("cannot use {}", path.display())]
+    #[error("cannot access {}", path.display())]
     Io {
-        /// Which file.
+        /// The file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
 }
 
-/// The agent's directory, for itself alone as long as this lives (INV-F8).
+/// The data directory, exclusively locked until this is dropped.
 #[derive(Debug)]
 pub(crate) struct Dir {
     path: PathBuf,
-    /// Tells two agents of one name apart, for good.
+    /// The permanent node ID, which distinguishes agents with the same name.
     pub(crate) id: u64,
     _lock: File,
 }
@@ -64,7 +64,7 @@ struct Kept<S> {
     saved: S,
 }
 
-/// Whose directory it is; `None`: nobody's yet.
+/// Returns the node ID in a data directory, if it has one.
 pub fn identity_of(dir: &Path) -> Option<u64> {
     fs::read_to_string(dir.join(ID)).ok().and_then(|it| u64::from_str_radix(it.trim(), 16).ok())
 }
@@ -75,7 +75,7 @@ pub fn is_in_use(dir: &Path) -> bool {
 }
 
 impl Dir {
-    /// Takes the directory for the agent that is certified; makes it if it is missing.
+    /// Locks the directory for node `certified`, creating it if needed.
     pub(crate) fn open(path: &Path, certified: u64) -> Result<Self, Error> {
         let at = |path: &Path| {
             let path = path.to_owned();
@@ -97,34 +97,34 @@ impl Dir {
         Ok(Self { path: path.to_owned(), id: certified, _lock: lock })
     }
 
-    /// What was kept; nothing if it cannot be read.
+    /// Loads the saved state, or the default if it is unreadable.
     pub(crate) fn load(&self) -> Saved {
         let file = self.path.join(KEPT);
         let Ok(bytes) = fs::read(&file) else { return Saved::default() };
         match decode(&bytes) {
             Ok(saved) => saved,
             Err(problem) => {
-                tracing::warn!(file = %file.display(), problem, "cannot read what was kept; going on without");
+                tracing::warn!(file = %file.display(), problem, "cannot read the saved assignments; starting without them");
                 let _ = fs::rename(&file, self.path.join("assignments.bad"));
                 Saved::default()
             }
         }
     }
 
-    /// A hand that keeps, for a thread that may wait for the disk.
+    /// Returns a handle for saving from a blocking thread.
     pub(crate) fn keeper(&self) -> Keeper {
         Keeper { path: self.path.clone() }
     }
 }
 
-/// Writes what is to be kept.
+/// Saves the agent's state.
 #[derive(Clone, Debug)]
 pub(crate) struct Keeper {
     path: PathBuf,
 }
 
 impl Keeper {
-    /// Keeps this; waits for the disk.
+    /// Saves the state. Blocks on disk I/O.
     pub(crate) fn keep(&self, saved: &Saved) -> Result<(), Error> {
         let at = |source| Error::Io { path: self.path.join(KEPT), source };
         let kept = Kept { format: FORMAT, saved };
@@ -133,7 +133,7 @@ impl Keeper {
     }
 }
 
-/// The content, and behind it a sum of it, so that a torn file is known as one.
+/// Appends a checksum, so that a torn file is detected.
 fn with_sum(mut bytes: Vec<u8>) -> Vec<u8> {
     let sum = crc32fast::hash(&bytes);
     bytes.extend(sum.to_be_bytes());
@@ -143,9 +143,9 @@ fn with_sum(mut bytes: Vec<u8>) -> Vec<u8> {
 fn decode(bytes: &[u8]) -> Result<Saved, String> {
     let current = bytes.split_last_chunk().filter(|(content, sum)| crc32fast::hash(content).to_be_bytes() == **sum);
     let legacy = || bytes.split_last_chunk().filter(|(content, sum)| fnv1a(content).to_be_bytes() == **sum);
-    let content = current.map(|it| it.0).or_else(|| legacy().map(|it| it.0)).ok_or("its checksum is wrong")?;
+    let content = current.map(|it| it.0).or_else(|| legacy().map(|it| it.0)).ok_or("checksum mismatch")?;
     let kept: Kept<Saved> = rmp_serde::from_slice(content).map_err(|it| it.to_string())?;
-    if kept.format == FORMAT { Ok(kept.saved) } else { Err(format!("its format is {}", kept.format)) }
+    if kept.format == FORMAT { Ok(kept.saved) } else { Err(format!("unsupported format version {}", kept.format)) }
 }
 
 /// The checksum that release 46e03b3 wrote: 64-bit FNV-1a.
@@ -153,7 +153,7 @@ fn fnv1a(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3))
 }
 
-/// Writes a file whole or not at all: a new one, synced, takes the old one's name.
+/// Writes a file atomically: syncs a temporary file, then renames it.
 pub(crate) fn write(dir: &Path, name: &str, bytes: &[u8]) -> std::io::Result<()> {
     let new = dir.join(format!("{name}.new"));
     let mut file = private().create(true).truncate(true).write(true).open(&new)?;
@@ -163,7 +163,7 @@ pub(crate) fn write(dir: &Path, name: &str, bytes: &[u8]) -> std::io::Result<()>
     File::open(dir)?.sync_all()
 }
 
-/// 64 random bits, for a process to be known by; 0 where the machine has none to give.
+/// Returns a random ID for this process, or 0 if no randomness is available.
 pub(crate) fn draw() -> u64 {
     random().unwrap_or(0)
 }
@@ -185,21 +185,21 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_has_one_agent_and_one_id() {
+    fn directory_has_one_agent_and_one_id() {
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(identity_of(dir.path()), None);
         let first = Dir::open(dir.path(), 7).unwrap();
         assert!(matches!(Dir::open(dir.path(), 7), Err(Error::InUse { .. })));
         drop(first);
-        until("another id is refused", || {
+        until("a different ID is rejected", || {
             matches!(Dir::open(dir.path(), 8), Err(Error::Other { known: 7, certified: 8, .. }))
         });
-        until("its own is taken", || Dir::open(dir.path(), 7).is_ok_and(|it| it.id == 7));
+        until("its own ID is accepted", || Dir::open(dir.path(), 7).is_ok_and(|it| it.id == 7));
         assert_eq!(identity_of(dir.path()), Some(7));
     }
 
     #[test]
-    fn what_was_kept_is_there_after_a_restart() {
+    fn saved_state_survives_restart() {
         let dir = tempfile::tempdir().unwrap();
         let agent = Dir::open(dir.path(), 7).unwrap();
         assert_eq!(agent.load(), Saved::default());
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_file_is_set_aside() {
+    fn ignores_damaged_file() {
         let dir = tempfile::tempdir().unwrap();
         let agent = Dir::open(dir.path(), 7).unwrap();
         agent.keeper().keep(&saved()).unwrap();

@@ -1,13 +1,14 @@
-//! What the node's instances use: measured every five seconds, kept for an hour, told to members and to Prometheus.
+//! Resource usage of the node's instances: sampled every five seconds, kept for an hour, and served to servers and
+//! Prometheus.
 //!
-//! The kernel's own counters are read (docs/decisions/0071 has what that costs, and what Docker's API would); the engine is
-//! asked once for each instance, where they are.
+//! It reads the kernel's counters directly, which is cheaper than Docker's stats API. Docker is queried once per
+//! instance to locate them.
 //!
-//! | read | to learn |
+//! | Module | Purpose |
 //! |---|---|
-//! | `groups` | which files those are, and what stands in them |
-//! | `ledger` | what is made of readings, and how long it is kept |
-//! | `series` | what Prometheus is told |
+//! | `cgroups` | finding and parsing the kernel's files |
+//! | `ledger` | aggregation and retention of samples |
+//! | `series` | Prometheus metrics |
 
 mod groups;
 mod ledger;
@@ -29,39 +30,39 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 use tokio::sync::watch;
 
-/// An engine that did not say where a container is is asked again after this.
+/// The retry interval for locating a container.
 const ASK_AGAIN: Duration = Duration::from_secs(5);
 
-/// So many instances are told of at once.
+/// Instances per response message.
 const TOLD: usize = 64;
 
-/// What runs on the node, as the agent knows it.
+/// The instances that run on this node.
 pub(crate) type Running = BTreeMap<InstanceId, Runs>;
 
-/// Measures the node's instances. Clones share everything.
+/// Measures the node's instances. Clones share state.
 #[derive(Clone)]
 pub(crate) struct Meter {
     ledger: Arc<Mutex<Ledger>>,
 }
 
 impl Meter {
-    /// One that has measured nothing yet; what it measures is printed with this registry.
+    /// Creates a meter that exports its metrics through `registry`.
     pub(crate) fn new(node: &NodeId, registry: &Registry) -> Result<Self, prometheus::Error> {
         let series = Series::new(node.as_str(), registry)?;
         Ok(Self { ledger: Arc::new(Mutex::new(Ledger::new(series))) })
     }
 
-    /// Measures what runs, for ever.
+    /// Samples the running instances until dropped.
     pub(crate) async fn run(self, docker: Docker, running: watch::Receiver<Running>) {
         match Hierarchies::of_machine() {
             Ok(hierarchies) => {
                 tokio::join!(self.find(&docker, &hierarchies, running), self.measure());
             }
-            Err(error) => tracing::warn!(%error, "what instances use cannot be measured: no control groups are found"),
+            Err(error) => tracing::warn!(%error, "cannot measure resource usage: no cgroups found"),
         }
     }
 
-    /// Looks for the containers of what begins to run.
+    /// Locates the cgroups of newly started instances.
     async fn find(&self, docker: &Docker, hierarchies: &Hierarchies, mut running: watch::Receiver<Running>) {
         let mut told = false;
         loop {
@@ -74,10 +75,10 @@ impl Meter {
                     Ok((containers, missing)) if !containers.is_empty() => {
                         self.ledger().found(*instance, runs, containers, missing);
                     }
-                    // Most often it has just ended.
+                    // Warn only if the running set is unchanged; usually the instance has just exited.
                     Err(error) if !told && all == *running.borrow() => {
                         told = true;
-                        tracing::warn!(%instance, %error, "what an instance uses cannot be measured");
+                        tracing::warn!(%instance, %error, "cannot measure an instance's resource usage");
                     }
                     Ok(_) | Err(_) => {}
                 }
@@ -90,7 +91,7 @@ impl Meter {
         }
     }
 
-    /// Reads all counters, every five seconds by the wall clock.
+    /// Reads all counters every five seconds, aligned to the wall clock.
     async fn measure(&self) {
         loop {
             let wait = MEASURED_EVERY_MS - now_ms() % MEASURED_EVERY_MS;
@@ -102,7 +103,7 @@ impl Meter {
                 };
                 containers.into_iter().map(read).collect()
             });
-            // By the clock as it is now; a timer may be a little early.
+            // Round to the nearest interval, because the timer may fire early.
             let number = (now_ms() + MEASURED_EVERY_MS / 2) / MEASURED_EVERY_MS;
             if let Ok(read) = read.await {
                 self.ledger().take(number, Instant::now(), read);
@@ -110,12 +111,12 @@ impl Meter {
         }
     }
 
-    /// An instance ended without being told to.
+    /// Records an unexpected exit.
     pub(crate) fn ended(&self, instance: InstanceId, app: &AppId, kind: EndKind) {
         self.ledger().failed(instance, app, kind == EndKind::OutOfMemory, now_ms());
     }
 
-    /// What instances used, some at a time.
+    /// Returns the requested usage in batches.
     pub(crate) fn answer(&self, query: &StatsQuery) -> impl Iterator<Item = Vec<InstanceUse>> + use<'_> {
         let asked = self.ledger().asked(query);
         let query = query.clone();
@@ -131,7 +132,8 @@ impl Meter {
     }
 }
 
-/// Where an instance's containers are counted, and what of them is not. They share a network: it is counted once.
+/// Locates the counters of an instance's containers and lists those that are unavailable. The shared network is counted
+/// once.
 fn containers(
     processes: &[(String, i32)],
     hierarchies: &Hierarchies,

@@ -1,9 +1,9 @@
-//! No scheduler answers: what ends is started again by its agent, and nothing twice.
+//! While no server is reachable, the agent restarts exited containers, and never runs one twice.
 
 use super::*;
 use model::Clear;
 
-/// One instance runs, and its agent has lost the cluster so many milliseconds ago.
+/// Returns an agent with one running instance that was disconnected `ms` milliseconds ago.
 fn alone(ms: u64, order: Assignment) -> Desk {
     let mut desk = Desk::new(false);
     desk.assign_all(vec![order]);
@@ -23,9 +23,9 @@ fn is_start(outputs: &[Output]) -> bool {
 }
 
 #[test]
-fn what_ends_while_nobody_answers_is_started_again_and_told_as_if_it_had_never_ended() {
+fn restarts_while_disconnected_and_reports_as_running() {
     let mut desk = alone(0, order(1));
-    assert_eq!(desk.look(1, exited(1)), [], "a leader may be about to change");
+    assert_eq!(desk.look(1, exited(1)), [], "this may be just a leader election");
     assert_eq!(desk.pass(14_999), []);
     assert_eq!(desk.pass(1), [remove()]);
     assert!(is_start(&desk.done(1, Done::Now(Container::Absent))));
@@ -33,12 +33,12 @@ fn what_ends_while_nobody_answers_is_started_again_and_told_as_if_it_had_never_e
     let told = desk.give(Input::Connected { cluster: CLUSTER });
     assert!(told.contains(&report(1, 1, seen_running())), "{told:?}");
     assert_eq!(desk.assign_all(vec![Assignment { started: true, ..order(1) }]), []);
-    // What was replaced meanwhile goes.
+    // An instance that was replaced in the meantime is stopped.
     assert_eq!(desk.assign(vec![stop(1)]), [Output::Stop { instance: instance(1), grace_ms: 3_000 }]);
 }
 
 #[test]
-fn one_that_ends_again_and_again_is_started_ever_more_seldom() {
+fn repeated_restarts_back_off() {
     let mut desk = alone(15_000, order(1));
     let mut pauses = Vec::new();
     for _ in 0..12 {
@@ -59,17 +59,17 @@ fn one_that_ends_again_and_again_is_started_ever_more_seldom() {
 }
 
 #[test]
-fn a_machine_that_was_off_starts_what_it_had() {
+fn restarts_instances_after_reboot() {
     let saved = alone(0, order(1)).agent.saved();
     let mut desk = Desk::remembering(false, saved);
     assert!(is_inspect(&desk.list(&[(1, Listing::Ended)]), 1));
     desk.look(1, exited(255));
     assert_eq!(desk.pass(15_000), [remove()]);
-    assert!(is_start(&desk.done(1, Done::Now(Container::Absent))), "no scheduler has spoken of it to this process");
+    assert!(is_start(&desk.done(1, Done::Now(Container::Absent))), "it needs no confirmation from a server");
 }
 
 #[test]
-fn what_has_ended_with_its_machine_has_not_failed_by_itself() {
+fn exit_caused_by_reboot_is_not_a_failure() {
     let kind = |outputs: Vec<Output>| {
         outputs.into_iter().find_map(|it| match it {
             Output::Report { observations, .. } => observations.into_iter().find_map(|it| match it.seen {
@@ -85,7 +85,7 @@ fn what_has_ended_with_its_machine_has_not_failed_by_itself() {
     desk.acknowledge();
     let saved = desk.agent.saved();
     desk.give(Input::Hint { instance: instance(1) });
-    assert_eq!(kind(desk.look(1, exited(255))), Some(EndKind::Failed), "a program may end with that code too");
+    assert_eq!(kind(desk.look(1, exited(255))), Some(EndKind::Failed), "a program may exit with that code too");
     let in_a_pod = Container::Exited(Exit { code: Some(255), rest: true, ..Exit::default() });
     for (found, expected) in
         [(exited(255), EndKind::Vanished), (exited(3), EndKind::Failed), (in_a_pod, EndKind::Failed)]
@@ -105,12 +105,12 @@ fn what_has_ended_with_its_machine_has_not_failed_by_itself() {
     let mut outputs = desk.done(1, Done::Unavailable { message: "timed out".into() });
     outputs.extend(desk.acknowledge());
     outputs.extend(desk.look(1, exited(255)));
-    assert_eq!(kind(outputs), Some(EndKind::Failed), "this agent has started it, and was not told");
+    assert_eq!(kind(outputs), Some(EndKind::Failed), "this agent started it, although Docker did not confirm that");
 }
 
 #[test]
-fn what_others_see_to_is_left_to_them() {
-    // Its end is in the log.
+fn does_not_restart_what_the_control_plane_handles() {
+    // Its exit is already in the Raft log.
     let mut desk = Desk::new(false);
     desk.assign_all(vec![order(1)]);
     desk.done(1, Done::Now(running()));
@@ -122,9 +122,9 @@ fn what_others_see_to_is_left_to_them() {
     let mut again = Desk::remembering(false, desk.agent.saved());
     again.list(&[(1, Listing::Ended)]);
     again.look(1, exited(1));
-    assert_eq!(again.pass(600_000), [], "also after a restart of the agent");
+    assert_eq!(again.pass(600_000), [], "even after an agent restart");
 
-    // Somebody answers again before it was started: the cluster will hear of its end.
+    // The agent reconnects before the restart, so it reports the exit instead.
     let mut desk = alone(15_000, order(1));
     assert_eq!(desk.look(1, exited(1)), [remove()]);
     let end = ended(EndKind::Failed, Some(1), "exited with code 1");
@@ -146,7 +146,7 @@ fn what_others_see_to_is_left_to_them() {
 }
 
 #[test]
-fn an_instance_has_its_secrets_again_or_is_not_started() {
+fn restarts_only_with_its_secrets() {
     let mut secretive = order(1);
     let mut spec = testing::app("/web", 1);
     spec.run.secrets.insert("password".to_owned(), model::PathId::parse("/db").expect("a path"));
@@ -158,7 +158,7 @@ fn an_instance_has_its_secrets_again_or_is_not_started() {
     let [Output::Start { assignment }] = &outputs[..] else { panic!("{outputs:?}") };
     assert_eq!(assignment.secrets["password"].expose(), b"hunter2");
     desk.done(1, Done::Now(running()));
-    // They are kept in memory only.
+    // Secrets are held only in memory.
     let mut saved = desk.agent.saved();
     saved.instances.iter_mut().for_each(|it| it.assignment.secrets.clear());
     let mut desk = Desk::remembering(false, saved);
@@ -168,8 +168,8 @@ fn an_instance_has_its_secrets_again_or_is_not_started() {
 }
 
 #[test]
-fn one_that_cannot_be_started_again_is_not_taken_for_one_that_never_ran() {
-    // Its volumes would be destroyed: nobody had ever written to them.
+fn failed_restart_is_not_reported_as_never_started() {
+    // Otherwise its volumes would be destroyed as unused.
     let mut desk = alone(15_000, order(1));
     desk.look(1, exited(137));
     desk.done(1, Done::Now(Container::Absent));

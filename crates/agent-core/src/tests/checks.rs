@@ -1,4 +1,4 @@
-//! How instances are asked: whether they are ready, and by which address.
+//! Tests for readiness and health checks.
 
 use super::*;
 use model::{AppSpec, Network, PortSpec, ReadinessCheck, ReadinessResponse, WantedHostPort};
@@ -42,7 +42,7 @@ fn told(ready: bool, status: u16) -> Seen {
 }
 
 #[test]
-fn an_instance_is_asked_until_it_is_ready_and_never_again_not_even_by_the_next_agent() {
+fn readiness_check_stops_once_ready_even_after_restart() {
     let mut desk = Desk::new(false);
     desk.assign(vec![testing::assignment(instance(1), spec_with_readiness())]);
     assert_eq!(desk.done(1, Done::Now(running())), [ask(), report(1, 1, seen_running())]);
@@ -61,11 +61,11 @@ fn an_instance_is_asked_until_it_is_ready_and_never_again_not_even_by_the_next_a
     desk.give(Input::Connected { cluster: CLUSTER });
     let again = desk.list(&[(1, Listing::Running { ip: Some("172.17.0.2".into()), ipv6: None })]);
     assert_eq!(again, [report(1, 1, told(true, 200))]);
-    assert_eq!(desk.pass(120_000).len(), 1, "an unacknowledged report, and no question");
+    assert_eq!(desk.pass(120_000).len(), 1, "only an unacknowledged report, and no check");
 }
 
 #[test]
-fn a_new_readiness_check_is_asked_of_who_runs_already() {
+fn new_readiness_check_applies_to_running_instances() {
     let mut desk = Desk::new(false);
     let mut without = spec_with_readiness();
     without.policy.readiness_checks.clear();
@@ -82,11 +82,11 @@ fn a_new_readiness_check_is_asked_of_who_runs_already() {
     };
     let mut desk = Desk::new(false);
     desk.assign(vec![testing::assignment(instance(1), other_port)]);
-    assert_eq!(desk.done(1, Done::Now(running())), [report(1, 1, seen_running())], "there is nothing to ask");
+    assert_eq!(desk.done(1, Done::Now(running())), [report(1, 1, seen_running())], "there is no port to check");
 }
 
 #[test]
-fn health_checks_go_where_they_are_told() {
+fn health_checks_target_the_right_address() {
     let http = |port| HealthKind::Http { path: "/ok".into(), port, tls: true, ignore_1xx: false };
     let get_in = |host_network, host: &str, port| Probe::Http {
         get: Get { host: host.into(), port, path: "/ok".into(), tls: true },
@@ -94,7 +94,7 @@ fn health_checks_go_where_they_are_told() {
         host_network,
     };
     let get = |host: &str, port| get_in(false, host, port);
-    // There any program of the node may be the one that answers.
+    // On the host network, any process may own the port.
     let get_there = |host: &str, port| get_in(true, host, port);
     let tcp = |port| HealthKind::Tcp { port };
     let connect = |host: &str, port, forwarded_to, host_network| {
@@ -165,7 +165,7 @@ fn health_checks_go_where_they_are_told() {
 }
 
 #[test]
-fn who_serves_stays_in_consul_until_it_has_passed_what_it_is_asked_now() {
+fn stays_registered_while_new_checks_are_on_trial() {
     let check = |kind, interval_ms| HealthCheck {
         kind,
         mesos: false,
@@ -207,21 +207,21 @@ fn who_serves_stays_in_consul_until_it_has_passed_what_it_is_asked_now() {
         assert_eq!(tell(&mut desk, input), None);
         let n = u32::from(is_checked);
         if !known {
-            assert_eq!(tell(&mut desk, probed(n, Outcome::Refused("refused".into()))), None, "it is on trial only");
+            assert_eq!(tell(&mut desk, probed(n, Outcome::Refused("refused".into()))), None, "the new check is only on trial");
             let passes = report_of(&mut desk, probed(n, Outcome::Success));
             assert_eq!(passes.map(|it| (it.judged_by, it.trial)), Some((POLICY, None)));
         }
         let wish = tell(&mut desk, probed(n, Outcome::Refused("refused".into()))).unwrap();
-        assert!(wish.services.is_empty() && wish.keep.is_empty(), "it is known not to serve");
+        assert!(wish.services.is_empty() && wish.keep.is_empty(), "it is known to be unhealthy");
     }
 }
 
-/// The version whose health checks are new.
+/// The version with new health checks.
 const POLICY: Timestamp = Timestamp(2_000);
 
-/// What is told of the instance after this.
+/// Handles an input and returns the resulting observation.
 fn report_of(desk: &mut Desk, input: Input) -> Option<Observation> {
-    // What is to be told from before, too.
+    // Flush pending reports first.
     while !desk.acknowledge().is_empty() {}
     desk.agent.handle(input, desk.now);
     let outputs = desk.agent.drain();
@@ -246,7 +246,7 @@ fn http_check(path: &str) -> HealthCheck {
     }
 }
 
-/// An order for the `n`-th instance with these checks, of which the second failure takes it out of discovery.
+/// Returns an assignment with these checks that deregisters after two failures.
 fn patient(n: u32, checks: Vec<HealthCheck>) -> Assignment {
     let mut spec = testing::app("/web", 1);
     spec.policy.health_checks = checks;
@@ -261,7 +261,7 @@ fn fail() -> Outcome {
     Outcome::Failure("answered 503".into())
 }
 
-/// A desk with so many healthy instances of one app.
+/// Returns an agent with `n` healthy instances of one app.
 fn healthy(n: u32, leave_after: u32) -> Desk {
     let mut desk = Desk::new(true);
     desk.assign((1..=n).map(|n| Assignment { leave_after, ..patient(n, vec![http_check("/ok")]) }).collect());
@@ -273,50 +273,50 @@ fn healthy(n: u32, leave_after: u32) -> Desk {
     desk
 }
 
-/// Who is registered after this, if that changed.
+/// Handles an input and returns the number of registered services, if they changed.
 fn registered(desk: &mut Desk, input: Input) -> Option<usize> {
     desk.agent.handle(input, desk.now);
     published(&desk.agent.drain()).map(|it| it.services.len())
 }
 
 #[test]
-fn who_misses_one_probe_is_asked_again_soon_and_leaves_when_it_fails_again() {
+fn rechecks_soon_after_one_failure_and_deregisters_on_second() {
     let mut desk = healthy(2, 2);
     desk.pass(10_000);
-    assert_eq!(registered(&mut desk, say(1, 0, fail())), None, "it is forgiven once");
+    assert_eq!(registered(&mut desk, say(1, 0, fail())), None, "one failure is tolerated");
     let probes = |it: &Output| matches!(it, Output::Probe { instance: it, .. } if *it == instance(1));
     assert!(!desk.pass(999).iter().any(probes));
-    assert!(desk.pass(1).iter().any(probes), "a second look");
+    assert!(desk.pass(1).iter().any(probes), "an early recheck");
     let told = report_of(&mut desk, say(1, 0, fail()));
-    let Some(Seen::Running { health, checks, .. }) = told.map(|it| it.seen) else { panic!("it is told") };
+    let Some(Seen::Running { health, checks, .. }) = told.map(|it| it.seen) else { panic!("expected a report") };
     assert_eq!((health, checks[0].consecutive_failures, checks[0].forgiven), (Health::Unhealthy, 1, false));
     assert_eq!(desk.agent.counts().serving, 1);
-    // Nobody is ended sooner for a second look.
+    // The recheck does not count toward the kill threshold.
     for n in 2..=3 {
         desk.pass(10_000);
         let told = report_of(&mut desk, say(1, 0, fail()));
-        let Some(Seen::Running { health, checks, .. }) = told.map(|it| it.seen) else { panic!("it is told") };
+        let Some(Seen::Running { health, checks, .. }) = told.map(|it| it.seen) else { panic!("expected a report") };
         let expect = if n == 3 { Health::Failed } else { Health::Unhealthy };
         assert_eq!((health, checks[0].consecutive_failures), (expect, n));
     }
 }
 
 #[test]
-fn where_nobody_listens_or_the_container_has_ended_discovery_is_left_at_once() {
+fn deregisters_immediately_on_refusal_or_exit() {
     let mut desk = healthy(2, 2);
     desk.pass(10_000);
     assert_eq!(registered(&mut desk, say(1, 0, Outcome::Refused("refused".into()))), Some(1));
     let ended = Input::Inspected { instance: instance(2), epoch: u64::MAX, container: Ok(exited(1)) };
-    assert_eq!(registered(&mut desk, ended), Some(0), "also the last one");
+    assert_eq!(registered(&mut desk, ended), Some(0), "even the last instance");
 }
 
 #[test]
-fn one_missed_probe_takes_nobodys_last_instance_whatever_is_set() {
+fn one_failure_never_deregisters_last_instance() {
     let mut desk = healthy(3, 1);
     desk.pass(10_000);
     assert_eq!(registered(&mut desk, say(1, 0, fail())), Some(2));
     assert_eq!(registered(&mut desk, say(2, 0, fail())), Some(1));
-    // The last one stays; and with it those that are as good.
+    // The last instance stays, and so do those that are no worse.
     assert_eq!(registered(&mut desk, say(3, 0, fail())), Some(3));
     desk.pass(10_000);
     assert_eq!(registered(&mut desk, say(3, 0, fail())), Some(2));
@@ -324,13 +324,13 @@ fn one_missed_probe_takes_nobodys_last_instance_whatever_is_set() {
 }
 
 #[test]
-fn a_wrong_answer_in_the_grace_period_is_told_once_and_health_stays_unknown() {
+fn failure_in_grace_period_is_reported_once_and_health_stays_unknown() {
     let mut desk = Desk::new(true);
     let check = HealthCheck { grace_ms: 60_000, ..http_check("/ok") };
     desk.assign(vec![patient(1, vec![check])]);
     desk.done(1, Done::Now(running()));
     let told = report_of(&mut desk, say(1, 0, fail()));
-    let Some(Seen::Running { health, checks, .. }) = told.map(|it| it.seen) else { panic!("it is told") };
+    let Some(Seen::Running { health, checks, .. }) = told.map(|it| it.seen) else { panic!("expected a report") };
     let answer = checks[0].last_failure_cause.as_deref();
     assert_eq!((health, answer), (Health::Unknown, Some("answered 503")));
     assert_eq!((checks[0].alive, checks[0].consecutive_failures), (false, 0));
@@ -338,18 +338,18 @@ fn a_wrong_answer_in_the_grace_period_is_told_once_and_health_stays_unknown() {
     let other = Outcome::Failure("answered 404".into());
     assert!(report_of(&mut desk, say(1, 0, other)).is_some());
 
-    // The next agent does not take it for an answer that counts.
+    // After a restart, that failure still does not count.
     let mut next = Desk::remembering(true, desk.agent.saved());
     next.give(Input::Connected { cluster: CLUSTER });
     next.list(&[(1, Listing::Running { ip: Some("172.17.0.2".into()), ipv6: None })]);
     assert_eq!(next.agent.counts().serving, 0);
     let told = report_of(&mut next, say(1, 0, Outcome::Success));
-    let Some(Seen::Running { health, .. }) = told.map(|it| it.seen) else { panic!("it is told") };
+    let Some(Seen::Running { health, .. }) = told.map(|it| it.seen) else { panic!("expected a report") };
     assert_eq!(health, Health::Healthy);
 }
 
 #[test]
-fn a_trial_takes_as_long_as_a_new_instance_and_outlives_the_agent() {
+fn check_trial_lasts_min_healthy_time_and_survives_restart() {
     let edit = || Assignment { policy: POLICY, started: true, ..patient(1, vec![http_check("/wrong")]) };
     let mut desk = healthy(1, 2);
     desk.acknowledge();
@@ -362,7 +362,7 @@ fn a_trial_takes_as_long_as_a_new_instance_and_outlives_the_agent() {
     for _ in 0..5 {
         desk.pass(10_000);
         report_of(&mut desk, say(1, 1, Outcome::Refused("refused".into())));
-        assert_eq!(desk.agent.counts().serving, 1, "it is judged by what it passed");
+        assert_eq!(desk.agent.counts().serving, 1, "the old checks still decide its health");
     }
 
     let mut desk = Desk::remembering(true, desk.agent.saved());
@@ -370,14 +370,14 @@ fn a_trial_takes_as_long_as_a_new_instance_and_outlives_the_agent() {
     desk.list(&[(1, Listing::Running { ip: Some("172.17.0.2".into()), ipv6: None })]);
     desk.assign_all(vec![edit()]);
     assert_eq!(judged(report_of(&mut desk, say(1, 1, fail()))), Some((false, cause)));
-    assert_eq!(desk.agent.counts().serving, 1, "also by the next agent");
+    assert_eq!(desk.agent.counts().serving, 1, "even after an agent restart");
     assert_eq!(judged(report_of(&mut desk, say(1, 1, Outcome::Success))), Some((false, None)));
     desk.now = desk.now.plus_ms(4_999);
     assert_eq!(judged(report_of(&mut desk, Input::Tick)), None);
     desk.now = desk.now.plus_ms(1);
     assert!(desk.agent.wake_at().is_some_and(|it| it <= desk.now));
     assert_eq!(judged(report_of(&mut desk, Input::Tick)), Some((true, None)));
-    // Back to what it was: a trial again.
+    // Reverting the checks starts another trial.
     desk.assign(vec![Assignment { policy: Timestamp(3_000), started: true, ..patient(1, vec![http_check("/ok")]) }]);
     assert_eq!(desk.agent.counts().serving, 1);
 }

@@ -111,5 +111,5 @@ impl Open {
 
 /// Returns the marker for the end of a truncated line.
 pub(super) fn cut_mark(n_bytes: u64) -> String {
-    format!("… [{n_bytes} more bytes]")
+    format!("… [{n_bytes} bytes more]")
 }

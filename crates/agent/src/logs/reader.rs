@@ -1,4 +1,4 @@
-//! One container's lines: what is there, and what comes.
+//! Reads and follows one container's log.
 
 use super::files::{Files, Place};
 use super::line::{Cursor, Gap, Item, Line};
@@ -7,61 +7,61 @@ use super::walk::{Step, Walk};
 use super::{Error, Filter, start};
 use std::path::Path;
 
-/// How much one call may take. It ends with whichever comes first, and goes on where it ended.
+/// The limits of one call. The next call resumes where it stopped.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
-    /// So many lines handed out.
+    /// Maximum lines returned.
     pub(crate) n_lines: usize,
-    /// So many bytes of the files looked at, whether they pass the filter or not. It is exceeded by one line at most.
+    /// Maximum bytes scanned, including filtered lines. It can be exceeded by one line.
     pub(crate) n_bytes: u64,
 }
 
-/// What one call gives.
+/// The result of one poll.
 #[cfg(test)]
 #[derive(Debug)]
 pub(crate) struct Batch {
-    /// In the log's order.
+    /// The items, in log order.
     pub(crate) items: Vec<Item>,
-    /// Whether there is more already; if not, it is worth while to wait a little.
+    /// Whether more is available now.
     pub(crate) is_more: bool,
 }
 
-/// Reads one container's log. It begins with the oldest line that the filter asks for; [`Reader::tail`] and
-/// [`Reader::seek`] have it begin elsewhere.
+/// Reads one container's log, starting at the oldest matching line unless [`Reader::tail`] or [`Reader::seek`] is
+/// called.
 #[derive(Debug)]
 pub(crate) struct Reader {
     files: Files,
     walk: Walk,
     filter: Filter,
     cursor: Cursor,
-    /// Complete lines that were handed out before, by a reader whose cursor this one has.
+    /// Lines to skip because the reader that made the cursor already returned them.
     n_delivered: u64,
-    /// Lines that pass the filter, but are more than were asked for.
+    /// Matching lines to skip because they exceed the requested tail.
     n_surplus: u64,
-    /// Farther behind than so many bytes it jumps ahead.
+    /// The reader skips ahead when it is more than this many bytes behind.
     behind_max: Option<u64>,
-    /// It has been at the end; since then it follows what comes.
+    /// The reader has reached the end once and is now following.
     has_caught_up: bool,
-    /// Nobody writes to the log any more.
+    /// The log will get no more lines.
     is_final: bool,
-    /// Nothing that is wanted can come any more.
+    /// No more lines can match the filter.
     is_over: bool,
     gap: Option<Gap>,
 }
 
-/// What one entry has come to.
+/// The result of reading one entry.
 #[derive(Debug)]
 pub(super) enum Found {
     Item(Item),
-    /// Nothing to hand out, but there may be more.
+    /// No item yet, but there may be more entries.
     Nothing,
-    /// The end of what there is.
+    /// The end of the available data.
     End,
 }
 
 impl Reader {
-    /// Opens the log of which `current` is the file being written, `<id>-json.log`, with all that were rotated. What
-    /// there is at this moment is read whatever becomes of it. A log that is not there yet, or no more, is empty.
+    /// Opens the log whose active file is `current` (`<id>-json.log`), including its rotated files. They stay readable
+    /// even if deleted. A missing log reads as empty.
     pub(crate) fn open(current: &Path, filter: Filter) -> Result<Self, Error> {
         let mut files = Files::open(current)?;
         let place = match filter.earliest_ns() {
@@ -83,7 +83,7 @@ impl Reader {
         })
     }
 
-    /// Begins with the last `n` lines that pass the filter.
+    /// Starts at the last `n` matching lines.
     pub(crate) fn tail(&mut self, n: u64) -> Result<(), Error> {
         let (place, n_surplus) = start::tail(&mut self.files, n, &self.filter, self.is_final)?;
         self.walk = Walk::from(place);
@@ -91,7 +91,7 @@ impl Reader {
         Ok(())
     }
 
-    /// Begins where another reader of this log was. If that file is gone, with the oldest and a gap before it.
+    /// Resumes at a cursor. If its file is gone, starts with a gap and then the oldest line.
     pub(crate) fn seek(&mut self, cursor: Cursor) -> Result<(), Error> {
         let oldest = Place { file: self.files.first(), offset: 0 };
         let mut place = oldest;
@@ -111,24 +111,23 @@ impl Reader {
         Ok(())
     }
 
-    /// Jumps ahead, once it has caught up, whenever it is farther behind than this: its client is slower than the
-    /// container, and wants to see what happens now. Otherwise it reads everything, as long as files are there.
+    /// Makes a following reader skip ahead whenever it falls more than `n_bytes` behind, so that a slow client sees
+    /// current output. By default it reads everything.
     pub(crate) fn jump_if_behind(&mut self, n_bytes: u64) {
         self.behind_max = Some(n_bytes);
     }
 
-    /// Says that nobody writes to the log any more, or that what comes is not asked for: what is left of lines that
-    /// were never completed is handed out as well.
+    /// Marks the log as complete, so that unfinished lines are returned too.
     pub(crate) fn finish(&mut self) {
         self.is_final = true;
     }
 
-    /// Whether it was told so.
+    /// Returns whether the log was marked as complete.
     pub(super) fn is_finished(&self) -> bool {
         self.is_final
     }
 
-    /// What has come since, at most so much.
+    /// Returns new items, up to `limits`.
     #[cfg(test)]
     pub(crate) fn poll(&mut self, limits: Limits) -> Result<Batch, Error> {
         self.begin()?;
@@ -144,14 +143,14 @@ impl Reader {
         Ok(Batch { items, is_more: true })
     }
 
-    /// Where a reader of this log would go on. A gap that was not handed out yet is before it, and is found again.
+    /// Returns the resume position. Resuming there reports any pending gap again.
     pub(crate) fn cursor(&mut self) -> Result<Cursor, Error> {
         let (place, n_overtaken) = self.walk.restart();
         if place.file < self.files.end() && self.gap.is_none() {
             let (born_ns, inode) = self.files.identity(place.file)?;
-            // At the beginning of a file it is still known by the one before, as long as this one is empty.
+            // While a new file is empty, keep the cursor in the previous one.
             if place.offset > 0 || born_ns != 0 {
-                // A client may have said how many there were.
+                // Saturate, because the count may come from a client.
                 let delivered = self.n_delivered.saturating_add(n_overtaken);
                 self.cursor = Cursor { born_ns, inode, offset: place.offset, delivered };
             }
@@ -159,27 +158,27 @@ impl Reader {
         Ok(self.cursor)
     }
 
-    /// How many entries were skipped because they are none: torn by a crash, or written by somebody else.
+    /// Returns the number of skipped entries that were torn or malformed.
     #[cfg(test)]
     pub(crate) fn n_unreadable(&self) -> u64 {
         self.walk.n_unreadable
     }
 
-    /// How many files it holds open.
+    /// Returns the number of open files.
     #[cfg(test)]
     pub(super) fn n_files(&self) -> u64 {
         self.files.end() - self.files.first()
     }
 
-    /// How many bytes it has looked at.
+    /// Returns the number of bytes scanned.
     pub(super) fn n_walked(&self) -> u64 {
         self.walk.n_walked
     }
 
-    /// Before a batch: sees what was rotated, and jumps ahead if need be.
+    /// Prepares for a batch: picks up rotations and skips ahead if needed.
     pub(super) fn begin(&mut self) -> Result<(), Error> {
         self.refresh()?;
-        // Open files fill the disk, removed as they may be, however long a line waits for its rest.
+        // Close finished files even if a line is incomplete: deleted files use disk space while they are open.
         let (restart, _) = self.walk.restart();
         self.files.forget_before(self.walk.place().file, restart.file)?;
         if self.has_caught_up {
@@ -191,7 +190,7 @@ impl Reader {
         }
     }
 
-    /// Takes one entry.
+    /// Reads one entry.
     pub(super) fn step(&mut self) -> Result<Found, Error> {
         if let Some(gap) = self.gap.take() {
             return Ok(Found::Item(Item::Gap(gap)));
@@ -204,12 +203,12 @@ impl Reader {
             Step::Nothing => Ok(Found::Nothing),
             Step::Gap(gap) => Ok(Found::Item(Item::Gap(gap))),
             Step::End => {
-                // Files that are there are read to their ends before what was rotated meanwhile.
+                // Finish the open files before checking for rotations.
                 if self.refresh()? {
                     return Ok(Found::Nothing);
                 }
                 self.has_caught_up = true;
-                // By which the file is known again.
+                // Record the file's identity.
                 self.cursor()?;
                 if self.is_final
                     && let Some(line) = self.walk.give_up()
@@ -221,7 +220,7 @@ impl Reader {
         }
     }
 
-    /// Hands a line out, if it is wanted.
+    /// Returns the line as an item, unless it is filtered or skipped.
     fn pass(&mut self, line: Whole) -> Result<Found, Error> {
         if self.n_delivered > 0 {
             self.n_delivered -= 1;
@@ -240,14 +239,14 @@ impl Reader {
         Ok(Found::Item(Item::Line(Line { time_ns, stream, text, next })))
     }
 
-    /// Whether there are newer files than before.
+    /// Opens newer files, and returns whether there were any.
     fn refresh(&mut self) -> Result<bool, Error> {
         let n_before = self.files.end();
         self.files.refresh()?;
         Ok(self.files.end() > n_before)
     }
 
-    /// Begins anew with a file that was emptied. What was not read of it before is gone, if there was something.
+    /// Restarts a truncated file, reporting a gap for anything unread.
     fn look_for_rewriting(&mut self) -> Result<(), Error> {
         let place = self.walk.place();
         if place.file < self.files.end() && self.files.with(place.file, |it| it.is_rewritten(place.offset))? {
@@ -257,13 +256,13 @@ impl Reader {
         Ok(())
     }
 
-    /// Jumps to near the end.
+    /// Skips to near the end if the reader is too far behind.
     fn jump(&mut self, behind_max: u64) -> Result<(), Error> {
         let place = self.walk.place();
         if self.files.bytes_after(place)? <= behind_max {
             return Ok(());
         }
-        // What is left is as much as a client reads at leisure, and so much less that it does not jump every time.
+        // Leave a small backlog, so that the reader does not skip again right away.
         let target = start::near_end(&mut self.files, behind_max / 8, place)?;
         if target > place {
             let counted = start::count_entries(&mut self.files, place, target)?.map(|(n_entries, n_bytes)| {
@@ -272,7 +271,7 @@ impl Reader {
             });
             self.walk.jump_to(target);
             (self.n_delivered, self.n_surplus) = (0, 0);
-            // A gap of which nobody knows how large it is stays one.
+            // A pending gap of unknown size stays unknown.
             self.gap = counted.filter(|_| self.gap.is_none()).or(Some(Gap::UNKNOWN));
         }
         Ok(())

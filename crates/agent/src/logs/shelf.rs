@@ -1,11 +1,11 @@
-//! The node's logs by app and instance, at paths that do not change.
+//! Keeps the node's logs at stable paths, by app and instance.
 //!
-//! `logs/<app>/<instance>.log` below the agent's directory, the app's path with `_` for `/`; of a pod's container
-//! `<instance>.<container>.log`. While the container is there it is a link to the file that the engine writes. Before the
-//! container is removed it becomes that very file, by a second name for it on the disk: nothing is written twice, and who
-//! reads the file goes on reading it. What was rotated stands beside it, as `.log.1` and so on.
+//! The path is `logs/<app>/<instance>.log` in the data directory, with `_` for `/` in the app's path, or
+//! `<instance>.<container>.log` in a pod. While the container exists, it is a symlink to Docker's file. Before the
+//! container is removed, it is replaced by a hard link, so nothing is copied and readers are not interrupted. Rotated
+//! files are kept as `.log.1` and so on.
 //!
-//! What is kept goes with the evidence: when it is too old, or when there is too much of one app.
+//! Retained logs have the same age and size limits as failure diagnostics.
 
 use crate::config::EvidenceConfig;
 use crate::docker::{Docker, LogFile};
@@ -20,44 +20,44 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
-/// Where it is, below the agent's directory.
+/// The subdirectory of the data directory.
 const LOGS: &str = "logs";
 
-/// From one look for new containers, and for what is too old, to the next.
+/// The intervals between scans for new containers and for expired logs.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
 const TIDY_EVERY: Duration = Duration::from_hours(1);
 
-/// So many files were rotated by the engine at most.
+/// The highest rotation number to look for.
 const ROTATED_MAX: u32 = 100;
 
-/// The logs of the node. Clones share it.
+/// The node's log store. Clones share it.
 #[derive(Clone, Debug)]
 pub(crate) struct Shelf {
     root: Arc<PathBuf>,
     config: EvidenceConfig,
     hands: Hands,
-    /// Containers whose log driver keeps no file.
+    /// Containers whose log driver writes no file.
     without: Arc<Mutex<BTreeMap<LogSource, AppId>>>,
 }
 
-/// A log on the shelf.
+/// A log in the store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Found {
     pub(crate) app: AppId,
     pub(crate) source: LogSource,
-    /// The file itself, not a link to it.
+    /// The resolved path.
     pub(crate) path: PathBuf,
-    /// Its container is gone: nothing more will be written.
+    /// The container was removed, so the log is complete.
     pub(crate) is_kept: bool,
 }
 
 impl Shelf {
-    /// Below this directory, which exists.
+    /// `dir` must exist.
     pub(crate) fn new(dir: &Path, config: EvidenceConfig, hands: Hands) -> Self {
         Self { root: Arc::new(dir.join(LOGS)), config, hands, without: Arc::default() }
     }
 
-    /// Keeps the shelf in order, for ever: new containers get their links, what is too old goes.
+    /// Periodically links new containers' logs and prunes expired ones. Never returns.
     pub(crate) async fn run(self, docker: Docker) {
         let mut tidied: Option<tokio::time::Instant> = None;
         loop {
@@ -71,7 +71,7 @@ impl Shelf {
         }
     }
 
-    /// Links to the logs of containers that have none yet. An engine that does not answer is asked again.
+    /// Links the logs of new containers. If Docker is unavailable, the next call retries.
     pub(crate) async fn refresh(&self, docker: &Docker) {
         let shelf = self.clone();
         let Ok(mut known) = self.hands.run(move || shelf.known()).await else { return };
@@ -80,12 +80,12 @@ impl Shelf {
         self.keep_linked(files).await;
     }
 
-    /// Links to logs that are being written.
+    /// Creates symlinks to active logs.
     pub(super) async fn keep_linked(&self, files: Vec<LogFile>) {
         self.put(files, Self::link).await;
     }
 
-    /// Keeps the logs of containers that are about to be removed.
+    /// Retains the logs of containers that are about to be removed.
     pub(crate) async fn keep(&self, files: Vec<LogFile>) {
         self.put(files, Self::keep_file).await;
     }
@@ -100,12 +100,12 @@ impl Shelf {
             let (name, app) = (path.clone(), file.app.clone());
             let done = self.hands.run(move || put(&shelf, &file, &path)).await;
             if let Ok(Err(error)) = done {
-                tracing::warn!(%app, log = %name.display(), %error, "a container's log cannot be put where it is found");
+                tracing::warn!(%app, log = %name.display(), %error, "cannot add a container's log to the log store");
             }
         }
     }
 
-    /// The logs that a question is about.
+    /// Returns the logs that match a query.
     pub(crate) fn find(&self, query: &LogQuery) -> Vec<Found> {
         let mut found = Vec::new();
         for dir in entries(&self.root) {
@@ -119,7 +119,7 @@ impl Shelf {
                     continue;
                 }
                 let is_kept = !path.is_symlink();
-                // A link may lead nowhere: its container was removed by somebody else.
+                // The symlink dangles if something else removed the container.
                 let Ok(path) = fs::canonicalize(&path) else { continue };
                 found.push(Found { app: app.clone(), source, path, is_kept });
             }
@@ -127,7 +127,7 @@ impl Shelf {
         found
     }
 
-    /// The containers of a question whose log drivers keep no file.
+    /// Returns the matching containers whose log drivers write no file.
     pub(crate) fn without_file(&self, query: &LogQuery) -> Vec<LogSource> {
         let without = self.without();
         let asked = without.iter().filter(|(source, app)| is_of(query, app) && is_about(query, source));
@@ -157,7 +157,7 @@ impl Shelf {
 
     fn keep_file(&self, file: &LogFile, path: &Path) -> io::Result<()> {
         let place = self.place_of(file)?;
-        // The oldest first, so that who looks meanwhile finds no newer one without those before it.
+        // Oldest first, so that a concurrent reader never sees a file without its predecessors.
         for n in (1..=ROTATED_MAX).rev() {
             for end in [format!(".{n}"), format!(".{n}.gz")] {
                 let (from, to) = (with_end(path, &end), with_end(&place, &end));
@@ -177,7 +177,7 @@ impl Shelf {
         Ok(())
     }
 
-    /// The same file once more; on another disk the end of it, as much as one app may have.
+    /// Hard-links a file. Across file systems, copies its end instead, up to the per-app limit.
     fn second_name(&self, path: &Path, new: &Path) -> io::Result<()> {
         match fs::hard_link(path, new) {
             Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {
@@ -185,7 +185,7 @@ impl Shelf {
                 let len = from.metadata()?.len();
                 let mut start = len.saturating_sub(self.config.app_bytes);
                 if start > 0 {
-                    // Behind the next end of a line.
+                    // Start at the next line.
                     from.seek(SeekFrom::Start(start))?;
                     let mut byte = [0];
                     while from.read(&mut byte)? == 1 {
@@ -207,12 +207,12 @@ impl Shelf {
     pub(super) fn tidy(&self, now: SystemTime) {
         for dir in entries(&self.root) {
             self.tidy_app(&dir, now);
-            // Only one that is empty goes.
+            // Succeeds only if the directory is empty.
             let _ = fs::remove_dir(&dir);
         }
     }
 
-    /// Removes what is too old or too much of one app, instance by instance; what is being written stays.
+    /// Enforces one app's age and size limits, removing whole logs. Active logs are kept.
     fn tidy_app(&self, dir: &Path, now: SystemTime) {
         let mut logs: BTreeMap<String, (SystemTime, u64, Vec<PathBuf>)> = BTreeMap::new();
         for path in entries(dir) {
@@ -238,7 +238,7 @@ impl Shelf {
             bytes += len;
             let is_old = now.duration_since(*written_at).is_ok_and(|it| it > self.config.keep);
             if is_old || n > 0 && bytes > self.config.app_bytes {
-                // What cannot be removed now is tried with the next.
+                // A failure is retried on the next pass.
                 for path in paths {
                     let _ = fs::remove_file(path);
                 }
@@ -247,21 +247,21 @@ impl Shelf {
     }
 }
 
-/// Whether a question is about an app.
+/// Returns whether a query selects an app.
 pub(super) fn is_of(query: &LogQuery, app: &AppId) -> bool {
-    // An app is in the group of its own name, which has nothing else in it.
+    // An app's own path also works as a group that contains only that app.
     let is_in = |group: &PathId| group.as_str() == app.as_str() || group.contains(app.as_str());
     let all = query.apps.is_empty() && query.group.is_none();
     all || query.apps.contains(app) || query.group.as_ref().is_some_and(is_in)
 }
 
-/// Whether a question about its app is about a container.
+/// Returns whether a query selects a container of a selected app.
 pub(super) fn is_about(query: &LogQuery, source: &LogSource) -> bool {
     (query.instances.is_empty() || query.instances.contains(&source.instance))
         && query.container.as_ref().is_none_or(|it| *it == source.container)
 }
 
-/// Makes something new in the place of what is there, at once.
+/// Atomically replaces `place` with the file that `make` creates.
 fn replace(place: &Path, make: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
     let new = with_end(place, ".new");
     match fs::remove_file(&new) {
@@ -270,7 +270,7 @@ fn replace(place: &Path, make: impl FnOnce(&Path) -> io::Result<()>) -> io::Resu
     }
     make(&new)?;
     fs::rename(&new, place)?;
-    // Where both are the same file already, renaming does nothing.
+    // Renaming does nothing if both names are links to the same file.
     let _ = fs::remove_file(&new);
     Ok(())
 }
@@ -285,12 +285,12 @@ fn entries(dir: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     fs::read_dir(dir).into_iter().flatten().flatten().map(|it| it.path())
 }
 
-/// The app of a directory: no id has `_` in it.
+/// Returns the app that a directory is for. App IDs never contain `_`.
 fn app_of(dir: &Path) -> Option<AppId> {
     AppId::parse(&format!("/{}", dir.file_name()?.to_str()?.replace('_', "/"))).ok()
 }
 
-/// The container of a file, if it is the newest of its log.
+/// Returns the container that a file is for, unless it is a rotated file.
 fn source_of(path: &Path) -> Option<LogSource> {
     let name = path.file_name()?.to_str()?.strip_suffix(".log")?;
     let (instance, container) = name.split_once('.').unwrap_or((name, ""));

@@ -1,4 +1,4 @@
-//! Where a reader begins, found without reading what is before.
+//! Finds a reader's start position without reading earlier data.
 
 use super::Error;
 use super::entry::Entry;
@@ -8,15 +8,14 @@ use super::filter::Filter;
 use super::pieces::{PIECE_LEN, Pieces};
 use super::walk::{Step, Walk, position_of_line_feed};
 
-/// How much is looked at when the beginning of an open line is looked for, and at most at once on the way back: more than
-/// two entries of any length.
+/// The largest window for scanning backwards, which holds two entries of maximum length.
 const STRETCH_LEN: u64 = 2 * ENTRY_LEN_MAX as u64;
 
-/// How much is looked at first on the way back: the hundred lines that most ask for.
+/// The first window for a tail, enough for a typical request of 100 lines.
 const FIRST_STRETCH_LEN: u64 = 32 * 1024;
 
-/// The first entry that is not older, or one soon before it; found by halving, for a log is in the order of time but for
-/// what [`super::filter::DISORDER_NS`] allows, and but for clocks that were set.
+/// Binary-searches for a position at or shortly before the first entry from `time_ns` on. Logs are in time order, apart
+/// from [`super::filter::DISORDER_NS`] and clock changes.
 pub(super) fn since(files: &mut Files, time_ns: u64) -> Result<Place, Error> {
     let mut file = files.first();
     for number in files.first()..files.end() {
@@ -28,7 +27,7 @@ pub(super) fn since(files: &mut Files, time_ns: u64) -> Result<Place, Error> {
     if file == files.end() {
         return Ok(Place { file, offset: 0 });
     }
-    // All before `low` is older.
+    // Everything before `low` is older.
     let (mut low, mut high) = (0, files.with(file, |it| it.len())?);
     while high - low > STRETCH_LEN {
         let middle = low + (high - low) / 2;
@@ -41,8 +40,7 @@ pub(super) fn since(files: &mut Files, time_ns: u64) -> Result<Place, Error> {
     unbroken(files, Place { file, offset: low }, Place { file: files.first(), offset: 0 })
 }
 
-/// Where `n` lines that pass the filter are left, or a few more: and how many more. Reads backwards, a stretch at a
-/// time, only as far as it has to.
+/// Scans backwards for a position followed by at least `n` matching lines. Also returns the number of excess lines.
 pub(super) fn tail(files: &mut Files, n: u64, filter: &Filter, is_final: bool) -> Result<(Place, u64), Error> {
     let oldest = Place { file: files.first(), offset: 0 };
     let mut end = Place { file: files.end(), offset: 0 };
@@ -59,7 +57,7 @@ pub(super) fn tail(files: &mut Files, n: u64, filter: &Filter, is_final: bool) -
     Ok((end, n_found.saturating_sub(n)))
 }
 
-/// The end of an entry near `distance` bytes before the end of the log, with no line across it; not before `lower`.
+/// Returns a line boundary about `distance` bytes before the end of the log, but not before `lower`.
 pub(super) fn near_end(files: &mut Files, distance: u64, lower: Place) -> Result<Place, Error> {
     let mut left = distance;
     for number in (lower.file..files.end()).rev() {
@@ -73,7 +71,7 @@ pub(super) fn near_end(files: &mut Files, distance: u64, lower: Place) -> Result
     Ok(lower)
 }
 
-/// How many entries and bytes there are between two places, if nothing is missing there.
+/// Counts the entries and bytes between two positions. Returns `None` if data is missing there.
 pub(super) fn count_entries(files: &mut Files, from: Place, to: Place) -> Result<Option<(u64, u64)>, Error> {
     let (mut n_entries, mut n_bytes) = (0, 0);
     let mut buf = vec![0; STRETCH_LEN as usize];
@@ -104,7 +102,7 @@ pub(super) fn count_entries(files: &mut Files, from: Place, to: Place) -> Result
     Ok(Some((n_entries, n_bytes)))
 }
 
-/// Where the first of the entries begins that lie in so many bytes before `end`; if none does, the one that ends there.
+/// Returns the start of the first entry within `len` bytes before `end`, widening the window until it holds one.
 fn stretch_before(files: &mut Files, mut end: Place, mut len: u64) -> Result<Place, Error> {
     if end.offset == 0 {
         let file = end.file - 1;
@@ -120,7 +118,7 @@ fn stretch_before(files: &mut Files, mut end: Place, mut len: u64) -> Result<Pla
     Ok(Place { file: end.file, offset: 0 })
 }
 
-/// How many lines pass the filter that are complete between two places.
+/// Counts the complete matching lines between two positions.
 fn count(files: &mut Files, from: Place, to: Place, filter: &Filter, is_final: bool) -> Result<u64, Error> {
     let mut walk = Walk::from(from);
     let mut n = 0;
@@ -139,7 +137,7 @@ fn count(files: &mut Files, from: Place, to: Place, filter: &Filter, is_final: b
     Ok(n)
 }
 
-/// The first entry that begins at this offset or behind it; the file's end, if none does.
+/// Returns the offset of the first entry at or after `place`, or the end of the file.
 fn entry_from(files: &mut Files, place: Place) -> Result<u64, Error> {
     let Some(mut offset) = place.offset.checked_sub(1) else { return Ok(0) };
     let mut buf = vec![0; 16 * 1024];
@@ -155,7 +153,7 @@ fn entry_from(files: &mut Files, place: Place) -> Result<u64, Error> {
     }
 }
 
-/// The time of the first readable entry from `place` on and before `end`, and where that entry ends.
+/// Returns the time and end offset of the first readable entry between `place` and `end`.
 fn time_at(files: &mut Files, place: Place, end: u64) -> Result<Option<(u64, u64)>, Error> {
     let mut offset = place.offset;
     let mut buf = vec![0; ENTRY_LEN_MAX.min(end.saturating_sub(offset) as usize)];
@@ -169,8 +167,8 @@ fn time_at(files: &mut Files, place: Place, end: u64) -> Result<Option<(u64, u64
     Ok(None)
 }
 
-/// The same place, or an earlier one, at which no line is open: where a line's pieces lie across it, its first. That is
-/// seen in a stretch before it, and a piece is a long entry.
+/// Moves `place` back to the first piece of any split line that spans it. Such pieces are long entries in the preceding
+/// window.
 fn unbroken(files: &mut Files, mut place: Place, lower: Place) -> Result<Place, Error> {
     while place > lower {
         let mut pieces = Pieces::default();
@@ -195,7 +193,7 @@ fn unbroken(files: &mut Files, mut place: Place, lower: Place) -> Result<Place, 
     Ok(lower)
 }
 
-/// The entries in a stretch before `place`, which may lie across two files.
+/// Reads the entries in the window before `place`, which may span files.
 fn stretches_before(files: &mut Files, place: Place) -> Result<Vec<(Place, Vec<u8>)>, Error> {
     let mut stretches = Vec::new();
     let (mut file, mut end, mut room) = (place.file, place.offset, STRETCH_LEN);

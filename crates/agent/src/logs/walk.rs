@@ -1,4 +1,4 @@
-//! The way through a log's files, entry by entry.
+//! Iterates over the entries in a log's files.
 
 use super::entry::Entry;
 use super::file::ENTRY_LEN_MAX;
@@ -6,72 +6,72 @@ use super::files::{Files, Place};
 use super::pieces::{Pieces, Whole};
 use super::{Error, Gap};
 
-/// How much is read at once.
+/// The read size.
 const BLOCK_LEN: usize = 64 * 1024;
 
-/// Where one is, and what has been taken from the files but not handed out.
+/// The current position and the buffered data.
 #[derive(Debug, Default)]
 pub(super) struct Walk {
     place: Place,
-    /// What was read lies between `taken`, which is at `place`, and `filled`.
+    /// The buffer. Unconsumed data lies between `taken`, which corresponds to `place`, and `filled`.
     block: Vec<u8>,
     taken: usize,
     filled: usize,
     pieces: Pieces,
-    /// In the middle of an entry that is too long to be one.
+    /// Whether an overlong entry is being skipped.
     is_skipping: bool,
-    /// How many bytes were walked.
+    /// The number of bytes consumed.
     pub(super) n_walked: u64,
-    /// How many entries were none: torn, or somebody else's.
+    /// The number of torn or malformed entries.
     pub(super) n_unreadable: u64,
 }
 
-/// What one step came upon.
+/// The result of one step.
 #[derive(Debug)]
 pub(super) enum Step {
-    /// A line is complete.
+    /// A complete line.
     Line(Whole),
-    /// Something that completes no line.
+    /// Progress without a complete line.
     Nothing,
-    /// Files may be missing here, or a part of one.
+    /// Files, or part of one, may be missing here.
     Gap(Gap),
-    /// The end of what there is.
+    /// The end of the available data.
     End,
 }
 
 impl Walk {
-    /// Begins there, where an entry begins.
+    /// Starts at `place`, which must be the start of an entry.
     pub(super) fn from(place: Place) -> Self {
         Self { place, ..Self::default() }
     }
 
-    /// Goes there, and leaves open lines behind.
+    /// Moves to `place`, discarding incomplete lines.
     pub(super) fn jump_to(&mut self, place: Place) {
         *self = Self { n_walked: self.n_walked, n_unreadable: self.n_unreadable, ..Self::from(place) };
     }
 
-    /// Where the next entry begins.
+    /// Returns the position of the next entry.
     pub(super) fn place(&self) -> Place {
         self.place
     }
 
-    /// From where to walk so that no open line is lost, and how many lines were completed behind it already.
+    /// Returns the resume position that loses no incomplete line, and the number of lines completed after it.
     pub(super) fn restart(&self) -> (Place, u64) {
         self.pieces.earliest().unwrap_or((self.place, 0))
     }
 
-    /// How many lines are not complete yet.
+    /// Returns the number of incomplete lines.
     pub(super) fn n_open(&self) -> u64 {
         self.pieces.len()
     }
 
-    /// The earliest line of which the rest will not come.
+    /// Returns the earliest incomplete line without waiting for its rest.
     pub(super) fn give_up(&mut self) -> Option<Whole> {
         self.pieces.give_up()
     }
 
-    /// Takes the next entry. One without a line feed at the end of the newest file waits for the rest, unless the log
-    /// `is_final`; a file that has a newer one is.
+    /// Reads the next entry. An unterminated entry is held back only at the end of the newest file, and only unless
+    /// `is_final` is set.
     pub(super) fn step(&mut self, files: &mut Files, is_final: bool) -> Result<Step, Error> {
         if self.place.file < files.first() {
             self.move_to(files.first());
@@ -80,7 +80,7 @@ impl Walk {
             return Ok(Step::End);
         }
         let is_newest = self.place.file + 1 == files.end();
-        // What was looked through for a line feed already.
+        // Bytes already searched for a line feed.
         let mut n_seen = 0;
         loop {
             let rest = &self.block[self.taken..self.filled];
@@ -110,7 +110,7 @@ impl Walk {
             let is_gap =
                 files.with(self.place.file, |it| Ok(it.is_damaged))? || files.with(next, |it| Ok(it.is_behind_gap))?;
             if is_gap && let Some(line) = self.pieces.give_up() {
-                // The rest of it is in the gap; what is behind belongs to others.
+                // The rest of this line is in the gap; later pieces belong to other lines.
                 return Ok(Step::Line(line));
             }
             self.move_to(next);
@@ -118,7 +118,7 @@ impl Walk {
         }
     }
 
-    /// Reads from the file behind what is there, and gives how much that is.
+    /// Reads more data into the buffer and returns its length.
     fn read_on(&mut self, files: &mut Files) -> Result<usize, Error> {
         self.block.copy_within(self.taken..self.filled, 0);
         (self.taken, self.filled) = (0, self.filled - self.taken);
@@ -131,7 +131,7 @@ impl Walk {
         Ok(n)
     }
 
-    /// Takes an entry of `len` bytes, of which the last may be the line feed.
+    /// Consumes an entry of `len` bytes, including any line feed.
     fn take(&mut self, len: usize, len_of_entry: usize) -> Step {
         let from = self.place;
         let raw = &self.block[self.taken..self.taken + len_of_entry];
@@ -162,14 +162,14 @@ impl Walk {
     }
 }
 
-/// Eight bytes at a time: it is looked for in every byte that a container writes.
+/// Finds a line feed eight bytes at a time, because this scans all container output.
 pub(super) fn position_of_line_feed(bytes: &[u8]) -> Option<usize> {
     const ONES: u64 = u64::from_ne_bytes([0x01; 8]);
     const HIGHS: u64 = u64::from_ne_bytes([0x80; 8]);
     const LINE_FEEDS: u64 = u64::from_ne_bytes([b'\n'; 8]);
     let (words, rest) = bytes.as_chunks::<8>();
     for (n, word) in words.iter().enumerate() {
-        // A byte of 0 is the only one that borrows without having had its high bit set.
+        // Only a zero byte borrows without having its high bit set.
         let zeroed = u64::from_le_bytes(*word) ^ LINE_FEEDS;
         let found = zeroed.wrapping_sub(ONES) & !zeroed & HIGHS;
         if found != 0 {

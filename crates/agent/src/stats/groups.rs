@@ -1,7 +1,7 @@
-//! What the kernel counts of a container: in the files of its control groups, of either version, and of its network.
+//! Reads a container's counters from cgroup v1 or v2 and from its network namespace.
 //!
-//! Which files those are follows from its first process and from where the groups are mounted; what is not there is said
-//! once, and never made up. A read costs some ten microseconds.
+//! The files are located through the container's main process and the cgroup mounts. Unavailable counters are reported
+//! once and never estimated. A read takes tens of microseconds.
 
 use model::protocol::Usage;
 use std::collections::BTreeMap;
@@ -9,31 +9,31 @@ use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
-/// No file of a control group is longer; what is behind that is not read.
+/// The read limit for a cgroup file.
 const FILE_BYTES_MAX: u64 = 64 << 10;
 
-/// From here on a limit of version 1 is none: it has the largest number of pages there is.
+/// cgroup v1 reports "no limit" as a value at least this large.
 const UNLIMITED_BYTES: u64 = 1 << 62;
 
-/// Where the machine's control groups are.
+/// The host's cgroup mounts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Hierarchies {
-    /// By controller, those of version 1.
+    /// The v1 hierarchies, by controller.
     by_controller: BTreeMap<String, Mount>,
-    /// That of version 2.
+    /// The v2 hierarchy.
     unified: Option<Mount>,
 }
 
 /// A mounted hierarchy, or a part of one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Mount {
-    /// The group that is seen at `point`.
+    /// The cgroup that is mounted at `point`.
     root: String,
     point: PathBuf,
 }
 
 impl Mount {
-    /// Where a group's files are.
+    /// Returns a cgroup's directory.
     fn dir(&self, group: &str) -> Option<PathBuf> {
         let below = group.strip_prefix(self.root.trim_end_matches('/'))?;
         Some(self.point.join(below.trim_start_matches('/')))
@@ -41,7 +41,7 @@ impl Mount {
 }
 
 impl Hierarchies {
-    /// This machine's.
+    /// Reads this host's mounts.
     pub(super) fn of_machine() -> io::Result<Self> {
         Ok(Self::parse(&fs::read_to_string("/proc/self/mountinfo")?))
     }
@@ -68,18 +68,18 @@ impl Hierarchies {
     }
 }
 
-/// One container's files.
+/// The counter files of one container.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Container {
     cpu: Cpu,
-    /// Pressure stall information of version 2: there in a hybrid layout as well.
+    /// The v2 pressure stall file, which hybrid layouts also have.
     pressure: Option<PathBuf>,
     memory: Option<Memory>,
     disk: Option<PathBuf>,
     network: Option<PathBuf>,
 }
 
-/// Where its processor time stands.
+/// The file with the CPU time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Cpu {
     /// `cpuacct.usage`, nanoseconds.
@@ -88,14 +88,14 @@ enum Cpu {
     V2(PathBuf),
 }
 
-/// The directory with its memory's files.
+/// The memory controller's directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Memory {
     V1(PathBuf),
     V2(PathBuf),
 }
 
-/// What a container has used since it began, and how much memory it may have.
+/// A container's cumulative usage and its memory limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Reading {
     pub(super) used: Usage<Option<u64>>,
@@ -103,23 +103,23 @@ pub(super) struct Reading {
 }
 
 impl Container {
-    /// The files of the container of this id and first process; and what is not to be had, and why.
+    /// Locates a container's files. Also returns the reason for each unavailable counter.
     ///
     /// # Errors
-    /// The container is gone, or its processor time stands nowhere.
+    /// Fails if the container is gone or has no CPU accounting.
     pub(super) fn find(id: &str, pid: i32, hierarchies: &Hierarchies) -> io::Result<(Self, Vec<String>)> {
         let groups = fs::read_to_string(format!("/proc/{pid}/cgroup"))?;
         let network = network_of(pid)?;
         let (mut found, mut missing) = Self::in_groups(&groups, id, hierarchies)?;
         match network {
             Some(path) => found.network = Some(path),
-            None => missing.push("network: it shares the node's own".to_owned()),
+            None => missing.push("network: the container uses the host network".to_owned()),
         }
         Ok((found, missing))
     }
 
     fn in_groups(groups: &str, id: &str, hierarchies: &Hierarchies) -> io::Result<(Self, Vec<String>)> {
-        // A line is `number:controllers:group`, that of version 2 `0::group`.
+        // A line is `number:controllers:group`, or `0::group` for v2.
         let group = |controller: &str| {
             let mut lines = groups.lines().filter_map(|it| it.split_once(':')?.1.split_once(':'));
             let (_, group) = lines.find(|it| it.0.split(',').any(|it| it == controller))?;
@@ -142,28 +142,28 @@ impl Container {
             Some(dir) => Some(Cpu::V1(dir.join("cpuacct.usage"))),
             None => in_v2("cpu.stat").map(Cpu::V2),
         };
-        let cpu = cpu.ok_or_else(|| io::Error::other("no control group counts its processor time"))?;
+        let cpu = cpu.ok_or_else(|| io::Error::other("no cgroup accounts for its CPU time"))?;
         let memory = match v1("memory", "memory.usage_in_bytes") {
             Some(dir) => Some(Memory::V1(dir)),
             None => in_v2("memory.current").and(v2.clone()).map(Memory::V2),
         };
-        said("memory: the kernel does not count it (the controller `memory` is off)", memory.is_some());
+        said("memory: the kernel's `memory` cgroup controller is disabled", memory.is_some());
         let pressure = in_v2("cpu.pressure").filter(|it| read(it).is_ok());
-        said("waiting: the kernel does not count it (pressure stall information is off)", pressure.is_some());
+        said("waiting: the kernel's pressure stall information is disabled", pressure.is_some());
         let disk = in_v2("io.stat");
-        said("disk: only control groups of version 2 count what is written", disk.is_some());
+        said("disk: I/O accounting requires cgroup v2", disk.is_some());
         Ok((Self { cpu, pressure, memory, disk, network: None }, missing))
     }
 
-    /// Leaves the network to another container that shares it.
+    /// Disables the network counters, because another container reports them.
     pub(super) fn share_network(&mut self) {
         self.network = None;
     }
 
-    /// What it has used so far.
+    /// Reads the counters.
     ///
     /// # Errors
-    /// It is gone.
+    /// Fails if the container is gone.
     pub(super) fn read(&self) -> io::Result<Reading> {
         let cpu_micro = match &self.cpu {
             Cpu::V1(path) => number(&read(path)?).map(|ns| ns / 1_000),
@@ -188,8 +188,7 @@ impl Container {
 }
 
 impl Memory {
-    /// What cannot be taken back from it without harm, as Docker and Kubernetes count it; how many of its processes the
-    /// kernel ended for want of it; how much it may have.
+    /// Returns the working set (as Docker and Kubernetes compute it), the OOM kill count and the limit.
     fn read(&self) -> (Option<u64>, Option<u64>, Option<u64>) {
         let (dir, [all, limit, events], idle) = match self {
             Self::V1(dir) => {
@@ -204,14 +203,14 @@ impl Memory {
     }
 }
 
-/// A container's own group: a system in it may have put its first process into one further down.
+/// Returns the container's top-level cgroup. An init system in it may have moved the main process to a child.
 fn whole<'a>(group: &'a str, id: &str) -> &'a str {
     let Some(at) = group.find(id) else { return group };
     let end = group[at..].find('/').map_or(group.len(), |it| at + it);
     &group[..end]
 }
 
-/// The counters of a process's network; none where it is the machine's own.
+/// Returns the path of a process's network counters, or `None` if it uses the host network.
 fn network_of(pid: i32) -> io::Result<Option<PathBuf>> {
     let name = |pid: &str| fs::read_link(format!("/proc/{pid}/ns/net"));
     let is_own = name(&pid.to_string())? != name("self")?;
@@ -228,18 +227,18 @@ fn number(text: &str) -> Option<u64> {
     text.trim_end().parse().ok()
 }
 
-/// A number behind its name, on a line of its own.
+/// Parses the value from a `name value` line.
 fn field(text: &str, name: &str) -> Option<u64> {
     text.lines().find_map(|it| it.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
 }
 
-/// `some avg10=0.00 avg60=0.00 avg300=0.00 total=10669`, microseconds.
+/// Parses the total, in microseconds, from `some avg10=0.00 avg60=0.00 avg300=0.00 total=10669`.
 fn stalled(text: &str) -> Option<u64> {
     text.lines().find(|it| it.starts_with("some "))?.rsplit_once("total=")?.1.parse().ok()
 }
 
-/// What was read and written: `8:0 rbytes=4096 wbytes=0 rios=1 …` for each disk. What stands on other disks, as a volume of
-/// LVM does, is counted there.
+/// Sums the bytes read and written from lines such as `8:0 rbytes=4096 wbytes=0 rios=1 …`. Skips stacked devices such
+/// as LVM volumes, which are counted on the underlying disks.
 fn disks(text: &str) -> (u64, u64) {
     let mut sum = (0, 0);
     for line in text.lines() {
@@ -255,8 +254,8 @@ fn disks(text: &str) -> (u64, u64) {
     sum
 }
 
-/// What came and went by all interfaces but the loopback: behind a name and a colon eight numbers of what came, the first
-/// of them bytes, and as many of what went.
+/// Sums the bytes received and sent on all interfaces except loopback. Each line has eight receive and eight transmit
+/// counters, bytes first.
 fn interfaces(text: &str) -> Option<(u64, u64)> {
     let mut sum = None;
     for line in text.lines() {
@@ -279,7 +278,7 @@ mod tests {
 
     const ID: &str = "bb448ba9899dcd40e51fcb51a08bac634132e447c72194365fd9924d75cfb615";
 
-    /// A machine's groups in a directory, as files with this content.
+    /// Creates a fake cgroup tree with these files.
     fn machine(files: &[(&str, &str)]) -> tempfile::TempDir {
         let dir = tempfile::tempdir().unwrap();
         for (path, text) in files {
@@ -294,7 +293,7 @@ mod tests {
                             total=6979\n";
 
     #[test]
-    fn version_2_is_read() {
+    fn reads_cgroup_v2() {
         let scope = format!("system.slice/docker-{ID}.scope");
         let file = |name: &str| format!("{scope}/{name}");
         let files = [
@@ -310,7 +309,7 @@ mod tests {
         let point = dir.path().display();
         let hierarchies =
             Hierarchies::parse(&format!("30 23 0:26 / {point} rw,nosuid - cgroup2 cgroup2 rw,nsdelegate\n"));
-        // A system inside of the container has moved its first process.
+        // An init system in the container has moved the main process.
         let groups = format!("0::/{scope}/init.scope\n");
         let (container, missing) = Container::in_groups(&groups, ID, &hierarchies).unwrap();
         assert_eq!(missing, Vec::<String>::new());
@@ -327,13 +326,13 @@ mod tests {
         };
         assert_eq!(read.used, expect);
         fs::write(dir.path().join(file("memory.max")), "max\n").unwrap();
-        assert_eq!(container.read().unwrap().memory_limit_bytes, None, "as much as there is");
+        assert_eq!(container.read().unwrap().memory_limit_bytes, None, "unlimited");
         fs::remove_dir_all(dir.path().join(&scope)).unwrap();
-        assert!(container.read().is_err(), "it is gone");
+        assert!(container.read().is_err(), "the container is gone");
     }
 
     #[test]
-    fn version_1_is_read_and_what_it_does_not_count_is_said() {
+    fn reads_cgroup_v1_and_reports_missing_counters() {
         let group = format!("docker/{ID}");
         let files = [
             (format!("cpu,cpuacct/{group}/cpuacct.usage"), "53158290\n"),
@@ -351,7 +350,7 @@ mod tests {
         let groups = format!("4:memory:/{group}\n2:cpu,cpuacct:/{group}\n1:name=systemd:/{group}\n");
         let (container, missing) = Container::in_groups(&groups, ID, &Hierarchies::parse(&mounts)).unwrap();
         let read = container.read().unwrap();
-        assert_eq!(read.memory_limit_bytes, None, "as much as there is");
+        assert_eq!(read.memory_limit_bytes, None, "unlimited");
         let used =
             Usage { cpu_micro: Some(53_158), memory_bytes: Some(450_560), oom_kills: Some(3), ..Usage::default() };
         assert_eq!(read.used, used);
@@ -359,11 +358,11 @@ mod tests {
         assert!(missing[0].starts_with("waiting: ") && missing[1].starts_with("disk: "), "{missing:?}");
 
         let nothing = Container::in_groups("", ID, &Hierarchies::default());
-        assert_eq!(nothing.unwrap_err().to_string(), "no control group counts its processor time");
+        assert_eq!(nothing.unwrap_err().to_string(), "no cgroup accounts for its CPU time");
     }
 
     #[test]
-    fn a_part_of_a_hierarchy_may_be_mounted() {
+    fn handles_partially_mounted_hierarchy() {
         let mounts = "33 32 0:30 /outer/inner /sys/fs/cgroup ro - cgroup2 cgroup2 rw\n";
         let mount = Hierarchies::parse(mounts).unified.unwrap();
         assert_eq!(mount.dir("/outer/inner/docker/x"), Some("/sys/fs/cgroup/docker/x".into()));
@@ -371,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn networks_are_summed_without_the_loopback() {
+    fn sums_interfaces_except_loopback() {
         let text = "\
 Inter-|   Receive                                                |  Transmit
  face |bytes    packets errs drop fifo frame compressed multicast|bytes    packets errs drop fifo colls carrier compressed
@@ -384,7 +383,7 @@ Inter-|   Receive                                                |  Transmit
     }
 
     #[test]
-    fn this_process_is_found_on_this_machine() {
+    fn finds_own_cgroup() {
         let hierarchies = Hierarchies::of_machine().unwrap();
         let pid = std::process::id() as i32;
         let (found, missing) = Container::find("none", pid, &hierarchies).unwrap();
