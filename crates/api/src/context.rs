@@ -1,4 +1,4 @@
-//! What every request is answered with: the control plane, the settings, and what requests share.
+//! The state shared by all request handlers: the control plane, configuration and caches.
 
 use crate::images::Images;
 use crate::login::{Login, Provider};
@@ -30,60 +30,59 @@ use tokio::sync::{Semaphore, broadcast};
 use tokio_util::sync::CancellationToken;
 use wire::v2::EventBody;
 
-/// So many notices wait for a slow reader; it misses the oldest then.
+/// Notice backlog per subscriber. A slow subscriber misses the oldest ones.
 pub(crate) const NOTICES_WAITING_MAX: usize = 1024;
-/// Threads that work on long bodies. What is read of one may take 30 times its bytes, so they are few; members have
-/// few processors, so more would not be faster.
+/// Threads for processing large bodies. A parsed body can take 30 times its size in memory, and servers have few cores,
+/// so there are few.
 const LONG_WORK_THREADS: usize = 2;
 
-/// Where Grafana is.
+/// Grafana connection settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Grafana {
-    /// `http://grafana.example:3000`
+    /// The base URL, such as `http://grafana.example:3000`.
     pub url: String,
-    /// Of a service account that may write annotations.
+    /// The token of a service account that may write annotations.
     pub token: Option<String>,
-    /// By which CA it is known, where it is reached by `https`; those that the system trusts if absent.
+    /// The CA file for `https`. Defaults to the system's trust store.
     pub ca: Option<PathBuf>,
 }
 
-/// What a server says of itself, and its limits.
+/// API configuration and limits.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// Ekiden's version.
     pub version: String,
-    /// The cluster's name, as certificates have it.
+    /// The cluster name, as it appears in certificates.
     pub cluster: String,
-    /// A longer body is refused with 413, bytes.
+    /// Body size limit in bytes. Larger bodies get a 413.
     pub body_bytes_max: usize,
-    /// All bodies that are there at once may have so many bytes together; more are refused with 503.
+    /// Limit on the total size of all buffered bodies. Further requests get a 503.
     pub bodies_bytes_max: usize,
-    /// A body that takes longer to arrive is refused with 408.
+    /// Timeout for receiving a body. Slower requests get a 408.
     pub body_timeout: Duration,
-    /// From one sign of life on an event stream to the next; Marathon's is 10 s.
+    /// The keepalive interval of event streams. Marathon uses 10 s.
     pub heartbeat: Duration,
-    /// Where events may be posted to, `host:port`, or a host alone for port 80: nowhere unless the operator says so.
+    /// Hosts that may receive event callbacks, as `host:port` or a bare host for port 80. Empty by default.
     pub event_callbacks: Vec<String>,
-    /// By which names the API may be called, and whose pages may change something.
+    /// The allowed host names, which are also the origins that may make changes.
     pub hosts: Hosts,
-    /// The members' APIs speak TLS: their addresses are told with `https`.
+    /// Whether the servers' APIs use TLS, so that their URLs start with `https`.
     pub is_secure: bool,
-    /// How many may read the stream of events at once.
+    /// Limits on concurrent event stream subscribers.
     pub readers_max: ReadersMax,
-    /// The log of this program, where its levels can be changed while it runs.
+    /// Changes log levels at runtime, if supported.
     pub logging: Option<Arc<dyn Logging>>,
-    /// The web UI's files; none where it was not built into the program.
+    /// The web UI's files. Empty if the binary was built without the UI.
     pub ui: &'static [Asset],
-    /// Where is written down what the cluster does not remember for ever: how deployments ended, and who changed what;
-    /// nowhere if absent.
+    /// The directory for the deployment archive and the audit log. Both are disabled if `None`.
     pub archive: Option<PathBuf>,
-    /// Where deployments are marked; nowhere if absent.
+    /// The Grafana instance that receives deployment annotations, if any.
     pub grafana: Option<Grafana>,
-    /// Where the first token is written; absent: nobody needs one as long as nobody has one.
+    /// The file for the initial admin token. If `None`, no token is required until one is created.
     pub first_token: Option<PathBuf>,
-    /// By which identity provider people log in; absent: by none.
+    /// OIDC settings, if single sign-on is enabled.
     pub login: Option<Login>,
-    /// When snapshots are written, and where; absent: only on request.
+    /// The backup schedule. If `None`, snapshots are only taken on request.
     pub backup: Option<Schedule>,
 }
 
@@ -111,7 +110,7 @@ impl Default for Config {
     }
 }
 
-/// The API over a control plane. A clone is a handle to the same one.
+/// The HTTP API on top of a control plane. Clones share state.
 #[derive(Clone, Debug)]
 pub struct Api {
     pub(crate) control: Scoped,
@@ -121,31 +120,31 @@ pub struct Api {
     pub(crate) definitions: Definitions,
     pub(crate) callbacks: Callbacks,
     pub(crate) told: Told,
-    /// What readers of events are told beside the log: who else reads.
+    /// Events that do not come from the log, such as subscribers attaching.
     pub(crate) notices: broadcast::Sender<Frame>,
     pub(crate) proxy: Proxy,
     pub(crate) bodies: Bodies,
     pub(crate) readers: Readers,
-    /// Who waits for what others hold.
+    /// Requests waiting for locks.
     pub(crate) waiting: Waiting,
-    /// How deployments ended, on this member's disk.
+    /// Finished deployments on this server's disk.
     pub(crate) archive: Option<Archive>,
-    /// Who changed what, on this member's disk.
+    /// The audit log on this server's disk.
     pub(crate) audit: Option<Audit>,
-    /// The snapshots that this member writes by itself.
+    /// This server's scheduled backups.
     pub(crate) backups: Option<Backups>,
-    /// Looks up what images' names stand for.
+    /// Resolves image names to digests.
     pub(crate) images: Images,
-    /// Knows people who log in.
+    /// The OIDC identity provider.
     pub(crate) provider: Option<Provider>,
-    /// Long bodies are worked on by so many threads.
+    /// Limits the threads that process large bodies.
     pub(crate) long_work: Arc<Semaphore>,
-    /// The same for those who may see a part of the cluster, by what they may see.
+    /// Scoped copies of this API, by scope.
     pub(crate) parts: Arc<Mutex<BTreeMap<PathId, Self>>>,
 }
 
 impl Api {
-    /// The API of this control plane. `shutdown` ends the streams of events.
+    /// Creates the API. `shutdown` ends the event streams.
     pub fn new(control: impl ControlPlane, config: Config, metrics: HttpMetrics, shutdown: CancellationToken) -> Self {
         let control = Scoped::new(control);
         Self {
@@ -173,46 +172,46 @@ impl Api {
 }
 
 impl Api {
-    /// A snapshot with all that was acknowledged before.
+    /// Returns a state that includes every acknowledged change.
     pub(crate) async fn state(&self) -> Result<Arc<State>, Error> {
         Ok(self.control.view(Freshness::Linearizable).await?)
     }
 
-    /// A snapshot of what this member has, at once.
+    /// Returns the local state immediately. It may be stale.
     pub(crate) async fn recent(&self) -> Result<Arc<State>, Error> {
         Ok(self.control.view(Freshness::Local).await?)
     }
 
-    /// The newest entry there is, where somebody was told of a later one: by another cluster, or by this one before it was
-    /// restored. He would wait for it in silence.
+    /// Returns the latest index if the client's position is beyond it. Such a position comes from another cluster or
+    /// from before a restore, and the client would otherwise wait without an error.
     pub(crate) async fn newest_before(&self, told: Option<Position>) -> Option<u64> {
         let is_later = |newest: &u64| told.is_some_and(|it| it.index > *newest);
         self.recent().await.ok().map(|it| it.index()).filter(is_later)?;
-        // This member may only be behind.
+        // This server may just be lagging.
         self.state().await.ok().map(|it| it.index()).filter(is_later)
     }
 
-    /// The address of a member's API, as clients call it.
+    /// Returns the URL of a server's API.
     pub(crate) fn url_of(&self, member: &str) -> String {
         format!("{}://{member}", if self.config.is_secure { "https" } else { "http" })
     }
 
-    /// Tells the readers of events what is not in the log. Returns what they are told.
+    /// Publishes an event that is not in the log, and returns its frame.
     pub(crate) fn notify(&self, body: EventBody) -> Option<Frame> {
         let frame = Frame::new(self.control.now(), body)?;
-        // Nobody may be reading.
+        // There may be no subscribers.
         let _ = self.notices.send(frame.clone());
         Some(frame)
     }
 
-    /// Proposes a change in the name of who asks, who should hold no state by then: what is held is copied where it is
-    /// changed, and freed by whoever lets go of it last.
+    /// Submits a command on behalf of the caller. Drop any state snapshot first: holding one forces copy-on-write, and
+    /// the last holder pays for freeing it.
     pub(crate) async fn submit(&self, request: &Request, mut command: Command) -> Result<Applied, SubmitError> {
         self.images.look_up_in(&self.control, &mut command, &request.unpinned).await;
         self.control.submit(request.principal(), command).await
     }
 
-    /// Where events come from.
+    /// Returns the event sources for a subscription.
     pub(crate) fn source(&self) -> Source {
         Source {
             control: self.control.clone(),

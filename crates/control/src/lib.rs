@@ -1,4 +1,4 @@
-//! What the REST surface may ask of the control plane: the seam between `api` and `scheduler`.
+//! The interface between `api` and `scheduler`.
 
 pub mod snapshot;
 
@@ -22,199 +22,201 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-/// The control plane, as seen from its HTTP API. A clone is a handle to the same one.
+/// The control plane as the HTTP API sees it. Clones share state.
 #[async_trait]
 pub trait ControlPlane: Send + Sync + 'static {
-    /// Proposes a change and returns what it did, once it is committed and applied.
+    /// Proposes a command and returns its result once it is committed and applied.
     async fn submit(&self, principal: Principal, command: Command) -> Result<Applied, SubmitError>;
 
     /// Returns a snapshot of the cluster.
     async fn view(&self, freshness: Freshness) -> Result<Arc<State>, SubmitError>;
 
-    /// What happens, in the order of the log, from the entry behind `after` on; from now on where it is absent.
+    /// Streams events in log order, starting after index `after`, or from now on.
     ///
-    /// The stream ends when this member stops to lead, and after [`EventItem::Lagged`]; a gap is its first item.
+    /// The stream ends when this server loses leadership, and after [`EventItem::Lagged`]. A gap can only be the first
+    /// item.
     fn events(&self, after: Option<u64>) -> BoxStream<'static, EventItem>;
 
-    /// The nodes whose agents can be asked.
+    /// Returns the nodes whose agents can be queried.
     fn answering(&self) -> Vec<NodeId>;
 
-    /// Asks a node's agent what containers wrote. What cannot be answered is an answer too; an agent that is asked to
-    /// follow says something at least every few seconds.
+    /// Streams container logs from a node's agent. Errors are stream items. When following, the agent sends something
+    /// at least every few seconds.
     fn logs(&self, node: &NodeId, query: LogQuery) -> BoxStream<'static, LogAnswer>;
 
-    /// Asks a node's agent what its instances use. What cannot be answered is an answer too.
+    /// Streams resource usage from a node's agent. Errors are stream items.
     fn stats(&self, node: &NodeId, query: StatsQuery) -> BoxStream<'static, StatsAnswer>;
 
-    /// Asks a node's agent what an image's name stands for, in its registry. What cannot be answered is an answer too.
+    /// Asks a node's agent to resolve an image name in its registry. Errors are stream items.
     fn image(&self, node: &NodeId, name: &str, spec: &AppSpec) -> BoxStream<'static, ImageAnswer>;
 
-    /// Asks a node's agent what it remembers of containers that run there and that no assignment covers any more. What cannot
-    /// be answered is an answer too.
+    /// Asks a node's agent for what it has recorded about its orphaned containers. Errors are stream items.
     fn remembered(&self, node: &NodeId) -> BoxStream<'static, OrphanAnswer>;
 
-    /// Has a node's agent do something with snapshots of data. What cannot be done is an answer too.
+    /// Runs a data snapshot operation on a node's agent. Errors are stream items.
     fn data(&self, node: &NodeId, query: DataQuery) -> BoxStream<'static, DataAnswer>;
 
-    /// Seals a value for the secret of this path: what is submitted, kept and shown has it in no other form.
+    /// Encrypts a value for the secret at `path`. Only the encrypted form is submitted, stored or shown.
     ///
     /// # Errors
-    /// This member cannot; why, for people.
+    /// Returns a user-facing reason on failure.
     fn seal(&self, path: &PathId, value: &Clear) -> Result<Sealed, String>;
 
-    /// Has a node's agent run a command inside of a container. Its first word is whether it does.
+    /// Runs a command in a container through a node's agent. The first message reports whether it started.
     ///
     /// # Errors
-    /// The agent cannot be asked; why, for people.
+    /// Returns a user-facing reason if the agent cannot be reached.
     async fn exec(&self, node: &NodeId, query: ExecQuery) -> Result<Conversation, String>;
 
-    /// The silent nodes that are not given up, because they are so many; only the leader knows.
+    /// Returns the node-loss circuit breaker's state if it is open. Only the leader has it.
     fn held(&self) -> Option<Held>;
 
-    /// Who leads, as far as this member knows.
+    /// Returns leadership as this server sees it.
     fn leadership(&self) -> Leadership;
 
-    /// Opens a connection to the API of another member, by which that one knows this one; `member` is where clients find it,
-    /// `host:port`.
+    /// Opens an authenticated connection to another server's API. `member` is its client-facing `host:port`.
     async fn reach(&self, member: &str) -> io::Result<Box<dyn Channel>>;
-    /// Where the APIs of the other members are, `host:port`.
+    /// Returns the `host:port` of the other servers' APIs.
     fn others(&self) -> Vec<String>;
 
-    /// How this member is, as far as it sees that itself.
+    /// Returns this server's own status.
     async fn member(&self) -> MemberState;
 
-    /// Hands leadership over to the member that is best prepared, and waits until this one leads no more.
+    /// Transfers leadership to the most up-to-date server and waits for the transfer.
     ///
     /// # Errors
-    /// This member does not lead, there is nobody to hand over to, or nobody took over in time: it goes on leading.
+    /// Fails if this server is not the leader, there is no other server, or the transfer times out. Leadership is then
+    /// unchanged.
     async fn abdicate(&self) -> Result<(), SubmitError>;
 
-    /// This member's wall clock: for what is shown.
+    /// Returns this server's wall-clock time, for display.
     fn now(&self) -> Timestamp;
 
-    /// The cluster's own time as it goes on since [`State::moment`]: for how long something still waits.
+    /// Returns the current cluster time, which has advanced since [`State::moment`]. Use it for remaining delays.
     fn moment(&self) -> Moment;
 }
 
-/// Nodes that are silent, and so many at once that none of them is given up: it may be the leader who is cut off.
+/// The open node-loss circuit breaker: so many nodes are unresponsive that the leader may be the one partitioned, so
+/// none is marked lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Held {
-    /// Those.
+    /// The unresponsive nodes.
     pub silent: Vec<NodeId>,
-    /// Since when there are so many.
+    /// When the breaker opened.
     pub since: Timestamp,
 }
 
-/// What requests come over.
+/// A byte stream that carries HTTP requests.
 pub trait Channel: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Channel for T {}
 
-/// With a command that runs inside of a container; it is ended when this is dropped.
+/// A session with a command running in a container. Dropping it ends the command.
 pub struct Conversation {
-    /// What it is told.
+    /// Input to the command.
     pub say: mpsc::Sender<ToExec>,
-    /// What comes of it, until its end.
+    /// Output from the command, until it exits.
     pub hear: BoxStream<'static, FromExec>,
 }
 
 impl fmt::Debug for Conversation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Conversation").finish_non_exhaustive()
+        f.debug_struct("ExecSession").finish_non_exhaustive()
     }
 }
 
-/// How one member is.
+/// One server's status.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemberState {
-    /// Its number among the members.
+    /// The server ID.
     pub id: u64,
-    /// Whether it votes; else it only listens, until it has all that the others have.
+    /// Whether it is a voter. Otherwise it is a learner that is catching up.
     pub votes: bool,
-    /// The term it is in.
+    /// The current Raft term.
     pub term: u64,
-    /// The last entry that it has applied.
+    /// The last applied index.
     pub applied: u64,
-    /// By how much its wall clock is ahead of the middle one of the members' clocks, milliseconds.
+    /// How many milliseconds its wall clock is ahead of the servers' median.
     pub clock_ahead_ms: i64,
-    /// Where its log is.
+    /// The directory of its log.
     pub data_dir: String,
-    /// What is free there, and how much there is, bytes; nothing where the disk does not say it in time.
+    /// Free and total bytes on that disk, or `None` if they could not be read in time.
     pub disk: Option<(u64, u64)>,
-    /// There is no room for more of the log: it refuses changes.
+    /// Whether the disk is full, so that changes are rejected.
     pub is_full: bool,
 }
 
-/// How new a snapshot must be.
+/// The consistency of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Freshness {
-    /// It has every change that was acknowledged before it was asked for.
+    /// Includes every change acknowledged before the read.
     Linearizable,
-    /// It is what this member has, at once; a member that was cut off has an old one.
+    /// Returns the local state immediately. It is stale on a partitioned server.
     Local,
 }
 
-/// Why the control plane did not do as asked.
+/// Why a control plane request failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SubmitError {
-    /// The cluster's answer is no; nothing was changed.
+    /// The cluster rejected the command. Nothing was changed.
     #[error(transparent)]
     Rejected(#[from] Rejected),
-    /// This member does not lead; nothing was proposed.
-    #[error("this member does not lead")]
+    /// This server is not the leader. Nothing was proposed.
+    #[error("this server is not the leader")]
     NotLeader {
         /// The leader's API, `host:port`, if known.
         leader: Option<String>,
     },
-    /// The control plane cannot answer now; nothing was proposed.
-    #[error("the control plane cannot answer now: {why}")]
+    /// The control plane is temporarily unavailable. Nothing was proposed.
+    #[error("the control plane is unavailable: {why}")]
     Unavailable {
-        /// Why, for people.
+        /// A user-facing reason.
         why: String,
     },
-    /// The change was proposed, and whether it was accepted is not known: look before repeating it.
-    #[error("the change was proposed, but its outcome is not known yet ({why}): look before repeating it")]
+    /// The change was proposed but its outcome is unknown. Check before retrying.
+    #[error("the change was proposed, but its outcome is unknown ({why}): check whether it was applied before you \
+             retry")]
     Unknown {
-        /// Why, for people.
+        /// A user-facing reason.
         why: String,
     },
 }
 
-/// One element of the stream of events.
+/// One item of the event stream.
 #[derive(Clone, Debug)]
 pub enum EventItem {
-    /// Something happened.
+    /// The events of one log entry.
     Happened(Arc<Happened>),
-    /// The events asked for are no longer kept: those of entries up to and with `through` are missing.
+    /// The requested events, up to and including index `through`, are no longer available.
     Gap {
         /// The last entry whose events are missing.
         through: u64,
     },
-    /// The reader was too slow, events were dropped, and the stream ends here.
+    /// The subscriber was too slow and events were dropped. The stream ends here.
     Lagged,
 }
 
-/// What one entry of the log did.
+/// The events of one log entry.
 #[derive(Debug)]
 pub struct Happened {
     /// The entry's index.
     pub index: u64,
-    /// When, by the log.
+    /// The entry's wall-clock time.
     pub time: Timestamp,
-    /// Who asked for it.
+    /// Who submitted the entry.
     pub principal: Principal,
-    /// What, in order; at least one.
+    /// The events in order. Never empty.
     pub events: Vec<Event>,
 }
 
-/// Who leads the control plane.
+/// The control plane's leadership.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leadership {
-    /// Whether this member does.
+    /// Whether this server is the leader.
     pub leading: bool,
     /// The leader's API, `host:port`, if known.
     pub leader_http: Option<String>,
-    /// This member's API, `host:port`, as others reach it.
+    /// This server's advertised API address, `host:port`.
     pub this_http: String,
 }
 

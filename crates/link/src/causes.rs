@@ -1,8 +1,8 @@
-//! Errors for people: what failed, and all that led to it.
+//! Formats an error with its chain of causes.
 
 use std::error::Error;
 
-/// An error and its causes, from the outermost in; what one says that another one said already is left out.
+/// Formats an error and its causes, outermost first. Skips a cause whose text is already included.
 pub fn with_causes(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
@@ -25,7 +25,7 @@ mod tests {
     struct Layer(&'static str, #[source] Option<Box<Self>>);
 
     #[test]
-    fn every_cause_is_told_once() {
+    fn includes_each_cause_once() {
         let layer = |text, cause| Some(Box::new(Layer(text, cause)));
         let error = Layer("cannot ask", layer("no TLS: unknown issuer", layer("unknown issuer", layer("late", None))));
         assert_eq!(with_causes(&error), "cannot ask: no TLS: unknown issuer: late");

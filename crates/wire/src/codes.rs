@@ -1,31 +1,30 @@
-//! The codes of what `/v3` can say no with: stable names, each with a page that says what it means and what to do.
+//! Stable error codes for `/v3`, each with a page that explains the cause and the fix.
 //!
-//! The pages are `docs/errors/*.md`, one for each code, and are in the program: `ekiden explain E0142` works offline, and
-//! every server shows them below `/v3/errors`. What is told of a code in short, its title and its hint, stands in its
-//! page as well.
+//! The pages are `docs/errors/*.md` and are compiled into the binary, so `ekiden explain E0142` works offline and every
+//! server serves them under `/v3/errors`. A code's title and hint are extracted from its page.
 
 /// Declares the codes: `Variant = "E0123"`.
 macro_rules! codes {
     ($($(#[$doc:meta])* $code:ident = $name:literal,)*) => {
-        /// What went wrong, as programs tell it apart. A code never changes its meaning, and none is used again.
+        /// A machine-readable error code. Codes never change meaning and are never reused.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Code {
             $($(#[$doc])* $code,)*
         }
 
         impl Code {
-            /// All of them, by number.
+            /// All codes, in numeric order.
             pub const ALL: &'static [Self] = &[$(Self::$code,)*];
 
-            /// The letter E and four digits. The first two tell the kind: 01 what was asked, 02 what is there, 03 what is
-            /// held, 04 the cluster, 05 nodes and instances.
+            /// Returns the letter E and four digits. The first two give the category: 01 request, 02 resource state, 03
+            /// locks, 04 cluster, 05 nodes and instances.
             pub const fn name(self) -> &'static str {
                 match self {
                     $(Self::$code => $name,)*
                 }
             }
 
-            /// Its page, as Markdown: a heading, what it means, and what to do.
+            /// Returns the code's Markdown page: a heading, the meaning, and what to do.
             pub const fn page(self) -> &'static str {
                 match self {
                     $(Self::$code => include_str!(concat!("../../../docs/errors/", $name, ".md")),)*
@@ -36,91 +35,91 @@ macro_rules! codes {
 }
 
 codes! {
-    /// The path, the query, a header or the body can be read in no way, or in two.
+    /// The path, query, a header or the body is malformed or ambiguous.
     Malformed = "E0101",
-    /// There is nothing at this path.
+    /// No such route.
     NoRoute = "E0102",
-    /// The path has other methods.
+    /// The route does not support this method.
     Method = "E0103",
-    /// The client accepts nothing that can be given.
+    /// The client accepts none of the available media types.
     NotAcceptable = "E0104",
-    /// The body comes in a form that is not taken.
+    /// The body's media type is unsupported.
     MediaType = "E0105",
-    /// The body is too long.
+    /// The body is too large.
     TooLarge = "E0106",
-    /// The body did not come in time.
+    /// The body timed out.
     BodyTimeout = "E0107",
-    /// There is no body.
+    /// The body is missing.
     NoBody = "E0108",
-    /// The body is no JSON.
+    /// The body is not valid JSON.
     NotJson = "E0109",
-    /// A parameter is wrong.
+    /// A parameter is invalid.
     Parameter = "E0110",
-    /// The API is called by a name that could be anybody's.
+    /// The request's host name is not allowed.
     Misdirected = "E0111",
-    /// A page that is not ours asks for a change.
+    /// A cross-origin page requested a change.
     Foreign = "E0112",
-    /// The operator has not allowed it.
+    /// The configuration does not allow the operation.
     Forbidden = "E0113",
-    /// What is asked for is a WebSocket.
+    /// The endpoint requires a WebSocket.
     NoWebSocket = "E0114",
-    /// Who asks is not known.
+    /// The caller is not authenticated.
     Unknown = "E0115",
-    /// Who asks may not do that.
+    /// The caller lacks permission.
     NotAllowed = "E0116",
-    /// There must be somebody who can make tokens.
+    /// The change would leave no one who can create tokens.
     NoMaster = "E0117",
-    /// There are as many tokens as there may be.
+    /// The token limit is reached.
     TooManyTokens = "E0118",
-    /// Members of an earlier version could not read it.
+    /// Servers with an older version could not read the change.
     NotYet = "E0119",
-    /// The control plane cannot have these members.
+    /// The server membership would be invalid.
     NoSuchGroup = "E0120",
-    /// Another request had this name.
+    /// Another request used this idempotency key.
     KeyTaken = "E0121",
-    /// What is asked for is told by TLS alone.
+    /// The request requires TLS.
     Plain = "E0125",
     /// No such secret.
     NoSecret = "E0130",
-    /// An app has a secret that is not there, or not for it.
+    /// An app uses a secret that does not exist or is not available to it.
     SecretMissing = "E0131",
-    /// An app has the secret.
+    /// The secret is in use by an app.
     SecretUsed = "E0132",
-    /// There are as many secrets as there may be.
+    /// The secret limit is reached.
     TooManySecrets = "E0133",
-    /// The member cannot seal a value.
+    /// The server cannot encrypt the value.
     Unsealed = "E0134",
-    /// Nobody logs in by an identity provider.
+    /// OIDC login is not configured.
     NoLogin = "E0135",
-    /// The identity provider does not answer.
+    /// The identity provider is not responding.
     ProviderSilent = "E0136",
-    /// The identity provider is otherwise than it is set up here.
+    /// The identity provider does not match the configuration.
     ProviderUnfit = "E0137",
-    /// A login that was begun cannot be brought to its end.
+    /// A login cannot be completed.
     LoginUnfinished = "E0138",
-    /// None of somebody's groups may do anything.
+    /// None of the user's groups has a role.
     NoGroupsRole = "E0139",
-    /// The body's content is wrong, in some places.
+    /// The body failed validation.
     Invalid = "E0142",
-    /// Apps depend on each other in a circle.
+    /// App dependencies form a cycle.
     Cyclic = "E0143",
-    /// Too many apps would wait for each other.
+    /// The dependency chain is too long.
     TooDeep = "E0144",
-    /// A run policy does not allow it.
+    /// A run policy is violated.
     Barred = "E0145",
     /// No such run policy.
     NoRunPolicy = "E0146",
-    /// There are as many run policies as there may be.
+    /// The run policy limit is reached.
     TooManyRunPolicies = "E0147",
-    /// A variable names a service that has no address.
+    /// A variable refers to a service that has no address.
     Misnamed = "E0148",
-    /// There are as many environments as there may be.
+    /// The environment limit is reached.
     TooManyEnvironments = "E0149",
-    /// A container cannot be an instance again.
+    /// The container cannot be adopted.
     Unadoptable = "E0150",
-    /// The breaker does not hold the node.
+    /// The node-loss circuit breaker is not protecting the node.
     NotHeld = "E0151",
-    /// Another commit has the release of this name.
+    /// A release with this name exists for another commit.
     ReleaseExists = "E0152",
     /// A release command cannot run, or has not succeeded.
     ReleaseCommand = "E0160",
@@ -140,29 +139,29 @@ codes! {
     NoInstance = "E0206",
     /// No such orphan.
     NoOrphan = "E0207",
-    /// Something else is not there.
+    /// Some other resource was not found.
     Nothing = "E0208",
-    /// No such lock, or it has ended.
+    /// No such lock, or it has expired or been released.
     NoLock = "E0209",
-    /// There is something of this name.
+    /// The name is already in use.
     Exists = "E0211",
-    /// The path is an app's, a pod's or a group's.
+    /// The path belongs to an app, pod or group.
     PathTaken = "E0212",
-    /// The app has another version than was expected.
+    /// The app's version is not the expected one.
     Changed = "E0213",
     /// Persistent volumes would change.
     Resident = "E0214",
-    /// An external volume has another app.
+    /// Another app uses the external volume.
     VolumeTaken = "E0215",
-    /// A service in Consul has another app.
+    /// Another app uses the Consul service.
     ServiceTaken = "E0216",
-    /// The deployment is over.
+    /// The deployment has finished.
     Ended = "E0217",
-    /// What was planned would be something else now.
+    /// The plan is stale.
     StalePlan = "E0218",
     /// No such environment.
     NoEnvironment = "E0219",
-    /// A group cannot be this environment.
+    /// The group cannot be used as this environment.
     NoSuchEnvironment = "E0220",
     /// No such persistent volume.
     NoVolume = "E0221",
@@ -170,51 +169,51 @@ codes! {
     VolumeConflict = "E0222",
     /// The app cannot load the snapshot.
     NotImportable = "E0223",
-    /// Deployments under way hold the app.
+    /// Deployments in progress have locked the app.
     Locked = "E0301",
-    /// Somebody else has locked it.
+    /// Another user holds a lock.
     Guarded = "E0302",
-    /// Its definition is pinned.
+    /// The definition is pinned.
     Pinned = "E0303",
-    /// There are as many locks as there may be.
+    /// The lock limit is reached.
     TooManyLocks = "E0304",
-    /// Nobody leads.
+    /// The cluster has no leader.
     NoLeader = "E0401",
-    /// The leader was not reached, or did not answer.
+    /// The leader is unreachable or did not respond.
     LeaderSilent = "E0402",
-    /// The control plane cannot answer now.
+    /// The control plane is temporarily unavailable.
     Unavailable = "E0403",
-    /// Whether the change was made is not known.
+    /// The change may or may not have been applied.
     OutcomeUnknown = "E0405",
-    /// Others have taken all that there is of something.
+    /// A shared resource is exhausted.
     Busy = "E0406",
-    /// A fault of the program.
+    /// An internal error.
     Fault = "E0407",
-    /// Too many deployments are under way.
+    /// Too many deployments are in progress.
     TooManyDeployments = "E0408",
     /// No service port is left.
     NoServicePort = "E0409",
-    /// It is so already.
+    /// The request would change nothing.
     NothingToDo = "E0410",
     /// The node is not lost.
     NodeAlive = "E0501",
-    /// Another agent has the node's name.
+    /// Another agent uses the node's name.
     NameTaken = "E0502",
-    /// Users may run no commands in the node's containers.
+    /// Exec is disabled on the node.
     NoExec = "E0503",
-    /// The instance does not run.
+    /// The instance is not running.
     NotRunning = "E0504",
-    /// A command did not run inside of a container.
+    /// The command could not be run in the container.
     NotRun = "E0505",
-    /// Data of an app cannot be taken.
+    /// The app's data cannot be snapshotted.
     NoData = "E0506",
 }
 
-/// The heading of a page's last part, which begins with the hint.
+/// The heading of a page's last section, whose first line is the hint.
 const TO_DO: &str = "\n## What to do\n\n";
 
 impl Code {
-    /// The code of this name, as people write it: `E0142`, `e142`, `142`.
+    /// Parses a code in any of the forms `E0142`, `e142` or `142`.
     pub fn parse(text: &str) -> Option<Self> {
         let digits = text.strip_prefix(['E', 'e']).unwrap_or(text);
         let is_number = digits.len() <= 4 && digits.bytes().all(|it| it.is_ascii_digit());
@@ -223,13 +222,13 @@ impl Code {
         Self::ALL.iter().copied().find(|it| it.name() == name)
     }
 
-    /// What it means, in a few words.
+    /// Returns the short title.
     pub fn title(self) -> &'static str {
         let heading = self.page().lines().next().unwrap_or_default();
         heading.split_once(": ").map_or(heading, |(_, title)| title)
     }
 
-    /// What helps mostly, in a sentence.
+    /// Returns the most common fix, in one sentence.
     pub fn hint(self) -> &'static str {
         let to_do = self.page().split_once(TO_DO).map_or("", |(_, it)| it);
         to_do.lines().next().unwrap_or_default()
@@ -247,12 +246,12 @@ mod tests {
         let pages = std::fs::read_dir(folder).unwrap().map(|it| it.unwrap().file_name().into_string().unwrap());
         let named: BTreeSet<String> = Code::ALL.iter().map(|it| format!("{}.md", it.name())).collect();
         assert_eq!(pages.collect::<BTreeSet<_>>(), named);
-        assert_eq!(named.len(), Code::ALL.len(), "none is there twice");
+        assert_eq!(named.len(), Code::ALL.len(), "codes are unique");
         assert!(Code::ALL.is_sorted_by_key(|it| it.name()));
     }
 
     #[test]
-    fn every_page_says_what_it_means_and_what_to_do() {
+    fn every_page_has_meaning_and_fix() {
         for code in Code::ALL {
             let (name, page) = (code.name(), code.page());
             assert!(page.starts_with(&format!("# {name}: {}\n\n", code.title())), "{name}");
@@ -263,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn codes_are_read_as_people_write_them() {
+    fn parses_abbreviated_codes() {
         for text in ["E0142", "e0142", "0142", "142", "E142"] {
             assert_eq!(Code::parse(text), Some(Code::Invalid), "{text}");
         }

@@ -1,5 +1,4 @@
-//! Definitions without a cluster: for programs that check and convert what users write, by the rules by which a member
-//! reads it.
+//! Validates definitions offline, with the same rules as a server, for tools that check or convert them.
 
 use crate::from_wire::{self, Problems, Warning};
 use crate::schemas;
@@ -11,7 +10,7 @@ use serde_json::{Map, Value};
 pub use crate::from_wire::{KNOWN as FIELDS, nearest};
 pub use cluster::{APP_ONLY_PARAMETERS, ReleaseCommand};
 
-/// What `GET` prints beside a definition, and says nothing about how an app shall be.
+/// Read-only fields that `GET` returns alongside a definition.
 pub const BESIDE: &[&str] = &[
     "deployments",
     "lastTaskFailure",
@@ -28,27 +27,27 @@ pub const BESIDE: &[&str] = &[
     "versionInfo",
 ];
 
-/// Reads a definition with its id, and returns it as `GET` would print it, every default filled in; without a version.
+/// Parses a definition with an ID and returns it as `GET` would, with defaults filled in and without a version.
 ///
-/// What depends on the operator's settings is taken to be allowed: a role that is named, a command without an image.
+/// Anything that depends on cluster settings, such as a role or a command without an image, is assumed to be allowed.
 ///
 /// # Errors
-/// Everything that is wrong with it.
+/// Returns all validation errors.
 pub fn check(definition: &Map<String, Value>) -> Result<(v2::App, Vec<Warning>), Problems> {
     let (spec, warnings) = from_wire::app(&from_wire::app_id(definition)?, definition, &settings(definition))?;
     Ok((v2::App { version: String::new(), version_info: None, ..to_wire::app(&version(spec)) }, warnings))
 }
 
-/// The same of a pod.
+/// Like [`check`], for a pod.
 ///
 /// # Errors
-/// Everything that is wrong with it.
+/// Returns all validation errors.
 pub fn check_pod(definition: &Map<String, Value>) -> Result<(v2::Pod, Vec<Warning>), Problems> {
     let (spec, warnings) = from_wire::pod(&from_wire::app_id(definition)?, definition, &settings(definition))?;
     Ok((v2::Pod { version: String::new(), ..to_wire::pod(&version(spec)) }, warnings))
 }
 
-/// Settings that allow what a definition asks of them.
+/// Returns settings that allow whatever `definition` needs.
 fn settings(definition: &Map<String, Value>) -> Settings {
     let placement = definition.get("scheduling").and_then(|it| it.get("placement"));
     let named = [
@@ -65,13 +64,13 @@ fn settings(definition: &Map<String, Value>) -> Settings {
     }
 }
 
-/// A version of it that nobody has made.
+/// Wraps `spec` in a placeholder version.
 fn version(spec: AppSpec) -> AppVersion {
     let at = Timestamp::default();
     AppVersion { version: at, run: at, configured: at, scaled: at, spec, patterns: Patterns::default() }
 }
 
-/// The JSON Schema of a definition.
+/// Returns the JSON Schema of a definition.
 pub fn schema() -> Value {
     schemas::app_schema()
 }
@@ -86,20 +85,20 @@ mod tests {
     }
 
     #[test]
-    fn a_definition_is_read_without_a_cluster() {
+    fn validates_app_without_cluster() {
         let app =
             json!({ "id": "a", "cmd": "sleep 1", "role": "prod", "acceptedResourceRoles": ["prod"], "instnaces": 3 });
         let (read, warnings) = check(&map(&app)).unwrap();
         assert_eq!((&*read.id, read.instances, &*read.role), ("/a", 1, "prod"));
         assert!(warnings.iter().any(|it| it.is_void && it.path == "/instnaces"), "{warnings:?}");
         let again = map(&serde_json::to_value(&read).unwrap());
-        assert_eq!(check(&again).unwrap(), (read, vec![]), "what is printed reads the same");
+        assert_eq!(check(&again).unwrap(), (read, vec![]), "the output round-trips");
         let problems = check(&map(&json!({ "id": "/a", "cpus": "1" }))).unwrap_err();
         assert_eq!(problems.details()[0].path, "/cpus");
     }
 
     #[test]
-    fn a_pod_is_read_as_it_is_printed() {
+    fn pod_round_trips() {
         let pod = json!({
             "id": "/a", "role": "prod", "scaling": { "kind": "fixed", "instances": 0 },
             "scheduling": { "placement": { "acceptedResourceRoles": ["prod"] } },

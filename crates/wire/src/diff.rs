@@ -1,14 +1,13 @@
-//! What is different between two definitions, field by field, in the form in which they are printed: all defaults are
-//! filled in on both sides, so that only what differs is told.
+//! Field-by-field diffs of rendered definitions. Both sides have their defaults filled in, so only real changes appear.
 
 use crate::v3::FieldChange;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
-/// What a definition has beside what it says.
+/// Metadata fields that are not compared.
 const BESIDE: [&str; 2] = ["version", "versionInfo"];
 
-/// The fields that differ, by their paths: what is gone and what is otherwise, then what is new.
+/// Returns the fields that differ: removed and changed ones first, then added ones.
 pub fn changes(before: &Map<String, Value>, after: &Map<String, Value>) -> Vec<FieldChange> {
     let (before, mut after) = (leaves(before), leaves(after));
     let mut changes = Vec::new();
@@ -30,7 +29,8 @@ fn leaves(definition: &Map<String, Value>) -> BTreeMap<String, Value> {
     leaves
 }
 
-/// A value in which nothing has a name is told whole: one word of a command, or of a constraint, says little.
+/// Flattens `value` into leaves. An array without objects stays whole, because one word of a command or constraint
+/// means little alone.
 fn collect(path: String, value: &Value, leaves: &mut BTreeMap<String, Value>) {
     match value {
         Value::Object(fields) => {
@@ -56,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn what_differs_is_told_by_its_path() {
+    fn reports_changes_by_path() {
         let before = json!({ "cpus": 0.5, "args": ["a"], "healthChecks": [{ "path": "/ok" }], "version": "1" });
         let after =
             json!({ "cpus": 0.75, "args": ["a", "b"], "healthChecks": [], "env": { "B": "x" }, "version": "2" });

@@ -1,8 +1,8 @@
-//! From users' JSON to the cluster's types: reads both of Marathon's dialects, fills defaults in, and collects *all*
-//! that is wrong, each with its place.
+//! Parses user JSON into the cluster's types. Accepts both Marathon formats, fills in defaults, and collects *all*
+//! errors with their paths.
 //!
-//! [`app`] is the table of contents. What Ekiden does not do is refused with words that say what to use instead,
-//! never dropped in silence; what nobody knows is named in [`Problems::warnings`].
+//! Start reading at [`app`]. Unsupported features are never silently dropped: they are rejected with a suggested
+//! alternative. Unknown fields are reported in [`Problems::warnings`].
 
 mod container;
 mod cordon;
@@ -64,10 +64,10 @@ use cluster::{AppId, AppSpec, PathId, RunSpec, Settings, State};
 use read::Object;
 use serde_json::{Map, Value};
 
-/// Reads an app's definition (RAML `App`) for the app of this id; an id in the definition must agree.
+/// Parses the definition (RAML `App`) of app `id`. An ID in the definition must match.
 ///
 /// # Errors
-/// Everything that is wrong with it.
+/// Returns all validation errors.
 pub fn app(
     id: &AppId,
     definition: &Map<String, Value>,
@@ -76,10 +76,10 @@ pub fn app(
     app_in(&PathId::root(), id, definition, settings, &[])
 }
 
-/// Reads an app's definition as [`app`] does. An app in a preview may also use the secrets and snapshots of its base.
+/// Like [`app`], but an app in a preview may also use the secrets and snapshots of its base.
 ///
 /// # Errors
-/// Everything that is wrong with it.
+/// Returns all validation errors.
 pub fn app_in_cluster(
     id: &AppId,
     definition: &Map<String, Value>,
@@ -89,7 +89,7 @@ pub fn app_in_cluster(
     app_in(&PathId::root(), id, definition, state.settings(), &base_ids)
 }
 
-/// The same for an app whose definition stands in that of a group: its id may be relative to that.
+/// Parses an app nested in a group definition, whose ID may be relative to `group`.
 fn app_in(
     group: &PathId,
     id: &AppId,
@@ -150,19 +150,20 @@ fn app_in(
     problems.into_result(spec)
 }
 
-/// An app without an image needs a command, and an image to run it in.
+/// Checks that an app without an image has a command, and that a default image is configured.
 fn check_command(problems: &mut Problems, has_command: bool, settings: &Settings) {
     if !has_command {
         problems.invalid("/", "AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'.");
     } else if settings.command_image.is_empty() {
         problems.invalid(
             "/container",
-            "commands run in an image: give 'container.docker.image', or let the operator set 'command_image', the image of apps that have none",
+            "an image is required: set 'container.docker.image', or ask the operator to set 'command_image', the \
+             default image for commands",
         );
     }
 }
 
-/// Reads the id of a definition that must have one.
+/// Parses a definition's required ID.
 pub fn app_id(definition: &Map<String, Value>) -> Result<AppId, Problems> {
     let mut problems = Problems::default();
     let object = Object::root(definition);
@@ -183,18 +184,18 @@ fn check_id(problems: &mut Problems, object: &Object, group: &PathId, id: &AppId
     match AppId::parse_in(group, text) {
         Ok(given) if given == *id => {}
         Ok(given) => {
-            problems.invalid("/id", format!("must be '{id}', the app of this request, or absent; it is '{given}'"));
+            problems.invalid("/id", format!("must be omitted or match the request's app '{id}'; got '{given}'"));
         }
         Err(error) => problems.invalid("/id", error.to_string()),
     }
 }
 
-/// `cmd` and `args`: at most one of them.
+/// Parses `cmd` and `args`, which are mutually exclusive.
 fn command(problems: &mut Problems, object: &Object) -> (Option<String>, Vec<String>) {
     let cmd = object.text(problems, "cmd").map(str::to_owned);
     let args = object.texts(problems, "args").unwrap_or_default();
     if cmd.as_deref() == Some("") {
-        problems.invalid("/cmd", "must not be empty: leave it out to run the image's own command");
+        problems.invalid("/cmd", "must not be empty: omit it to run the image's default command");
     }
     if cmd.is_some() && !args.is_empty() {
         problems.invalid("/", "AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'.");
@@ -202,10 +203,10 @@ fn command(problems: &mut Problems, object: &Object) -> (Option<String>, Vec<Str
     (cmd, args)
 }
 
-/// Reads the body of `POST /v2/tasks/delete` (RAML `DeleteTasks`).
+/// Parses the body of `POST /v2/tasks/delete` (RAML `DeleteTasks`).
 ///
 /// # Errors
-/// Everything that is wrong with it.
+/// Returns all validation errors.
 pub fn task_ids(body: &Map<String, Value>) -> Result<Vec<String>, Problems> {
     let mut problems = Problems::default();
     let object = Object::root(body);

@@ -1,7 +1,7 @@
-//! Whether somebody may ask for something, and what there is for him.
+//! Authentication and per-route authorization.
 //!
-//! A role and a scope are checked here by the route, before a body is read. What a body names is judged where it is
-//! applied, by `cluster`; what is answered comes through [`Scoped`], which has no more than may be seen.
+//! Role and scope are checked here, before the body is read. `cluster` authorizes the objects named in a body when it
+//! applies the command. Responses are built through [`Scoped`], which only exposes what the caller may see.
 
 use crate::context::{Api, NOTICES_WAITING_MAX};
 use crate::router::routes::Endpoint;
@@ -18,18 +18,18 @@ use std::time::Duration;
 use tokio::sync::broadcast;
 use tokio::time::interval;
 
-/// Who may ask for something.
+/// The permission that an endpoint requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Access {
-    /// Everybody: it says nothing of the cluster.
+    /// No token is required, because the response reveals nothing about the cluster.
     Everybody,
-    /// Who has this role, for what is in his scope.
+    /// This role, within the token's scope.
     Of(Role),
-    /// Who has this role for the whole cluster.
+    /// This role, with cluster-wide scope.
     OfAll(Role),
 }
 
-/// Who may ask for what: the table of rules beside that of the routes. An endpoint without one does not compile.
+/// Returns the permission for `endpoint`. The match is exhaustive, so every new endpoint needs a rule.
 pub(crate) const fn rule(endpoint: Endpoint) -> Access {
     use Access::{Everybody, Of, OfAll};
     match endpoint {
@@ -155,7 +155,7 @@ pub(crate) const fn rule(endpoint: Endpoint) -> Access {
         | Endpoint::TokenList
         | Endpoint::TokenRevoke => Of(Role::Admin),
         Endpoint::Audit | Endpoint::BreakerForce | Endpoint::SnapshotGet => OfAll(Role::Admin),
-        // They count what all apps do, or name it.
+        // These expose data about all apps.
         Endpoint::Metrics
         | Endpoint::MetricsText
         | Endpoint::LoggingGet
@@ -179,12 +179,12 @@ pub(crate) const fn rule(endpoint: Endpoint) -> Access {
     }
 }
 
-/// What stays open is looked at so often, whether who opened it may still read it.
+/// How often long-lived responses recheck the caller's token.
 const LOOK: Duration = Duration::from_secs(1);
 
 impl Api {
-    /// Waits until who asks would be turned away: his token has ended or was revoked, or he has none and now needs one.
-    /// For what stays open after it was admitted.
+    /// Resolves once the caller would no longer be authenticated: their token expired or was revoked, or they have none
+    /// and one is now required. Used to end long-lived responses.
     pub(crate) fn until_unknown(&self, visitor: &Visitor) -> impl Future<Output = ()> + Send + 'static {
         let (control, sum) = (self.control.clone(), visitor.token.as_ref().map(|it| it.sum));
         async move {
@@ -205,10 +205,10 @@ impl Api {
 }
 
 impl Api {
-    /// Finds out who asks, before anything of the request is read but its head.
+    /// Authenticates and authorizes a request from its headers alone.
     ///
     /// # Errors
-    /// He is not known, or may not ask for this.
+    /// Fails if the caller is unauthenticated or lacks the permission.
     pub(crate) async fn admit(&self, endpoint: Endpoint, headers: &HeaderMap, peer: &str) -> Result<Visitor, Error> {
         let rule = rule(endpoint);
         let state = self.control.view(Freshness::Local).await?;
@@ -239,7 +239,7 @@ impl Api {
         Ok(Visitor { principal, token: Some(token) })
     }
 
-    /// What the cluster keeps of a token, if it is good.
+    /// Looks up a token, returning `None` unless it is valid.
     async fn token(&self, state: &State, text: &str) -> Result<Option<Arc<Token>>, Error> {
         let sum = sum_of(text);
         let now = self.control.now();
@@ -250,11 +250,11 @@ impl Api {
         if !is_token(text) || self.control.leadership().leading {
             return Ok(None);
         }
-        // It may have been made a moment ago, and this member be behind.
+        // The token may be so new that this follower does not have it yet.
         Ok(find(&*self.control.view(Freshness::Linearizable).await?))
     }
 
-    /// The API as there is of it for who asks.
+    /// Returns the API restricted to the caller's scope, or `None` if no restriction applies.
     pub(crate) fn seen_by(&self, visitor: &Visitor) -> Option<Self> {
         let scope = visitor.part()?;
         let mut parts = self.parts.lock().unwrap_or_else(PoisonError::into_inner);
@@ -269,8 +269,7 @@ impl Api {
         Some(part)
     }
 
-    /// The same API over a part of the cluster. What is printed once for all who read along is printed anew for those who
-    /// may see that part.
+    /// Creates the API for one scope. It has its own caches of rendered output, shared by that scope's callers.
     fn within(&self, scope: &PathId) -> Self {
         Self {
             control: self.control.within(scope.clone()),

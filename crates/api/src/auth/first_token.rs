@@ -1,4 +1,4 @@
-//! The first token of a cluster whose API strangers reach: whoever reads a file on the leader's disk has it.
+//! Creates the initial admin token of a cluster whose API is exposed, and writes it to a file on the leader.
 
 use crate::context::Api;
 use crate::transport::user::new_token;
@@ -11,13 +11,13 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::time::Duration;
 
-/// Whose it is.
+/// The token's owner.
 const NAME: &str = "admin";
-/// So often is looked whether this member leads, or somebody has a token.
+/// How often to check for leadership or an existing token.
 const LOOK: Duration = Duration::from_millis(200);
 
 impl Api {
-    /// Makes it, once this member leads, unless there is a token by then or none is needed.
+    /// Creates the token once this server is the leader, unless one exists by then or none is required.
     pub async fn make_first_token(self) {
         let Some(file) = &self.config.first_token else { return };
         let mut said = String::new();
@@ -27,7 +27,7 @@ impl Api {
                 Ok(false) => {}
                 Err(why) if why == said => {}
                 Err(why) => {
-                    tracing::warn!(file = %file.display(), "the first token cannot be made yet: {why}");
+                    tracing::warn!(file = %file.display(), "cannot create the initial admin token yet: {why}");
                     said = why;
                 }
             }
@@ -35,7 +35,7 @@ impl Api {
         }
     }
 
-    /// Returns whether there is a token.
+    /// Returns whether a token exists.
     async fn try_first_token(&self, file: &Path) -> Result<bool, String> {
         let Ok(state) = self.control.view(Freshness::Local).await else { return Ok(false) };
         if state.has_users() {
@@ -52,8 +52,8 @@ impl Api {
             Ok(_) => {
                 tracing::warn!(
                     file = %file.display(),
-                    "whoever reaches this API needs a token: that of `{NAME}` stands in the file, and \
-                     `ekiden token create` makes others"
+                    "this API requires a token: the `{NAME}` token is in the file, and `ekiden token create` creates \
+                     more"
                 );
                 Ok(true)
             }
@@ -63,10 +63,10 @@ impl Api {
     }
 }
 
-/// What stands in the file; a new token, where it is not there.
+/// Reads the token from `file`, or writes a new one if the file does not exist.
 fn read_or_make(file: &Path) -> io::Result<String> {
     match fs::read_to_string(file) {
-        Ok(text) if text.trim().is_empty() => Err(io::Error::new(ErrorKind::InvalidData, "it is empty")),
+        Ok(text) if text.trim().is_empty() => Err(io::Error::new(ErrorKind::InvalidData, "the file is empty")),
         Ok(text) => Ok(text.trim().to_owned()),
         Err(err) if err.kind() == ErrorKind::NotFound => {
             let token = new_token()?;
@@ -89,7 +89,7 @@ mod tests {
     use tokio_util::sync::CancellationToken;
 
     #[tokio::test]
-    async fn it_stands_in_a_file_that_its_owner_alone_reads() {
+    async fn writes_token_to_owner_only_file() {
         let dir = std::env::temp_dir().join(new_token().unwrap());
         fs::create_dir(&dir).unwrap();
         let file = dir.join("admin-token");
@@ -104,10 +104,10 @@ mod tests {
         let token = fs::read_to_string(&file).unwrap();
         assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
         assert_eq!(state.token(sum_of(token.trim())).map(|it| (&*it.name, it.role)), Some(("admin", Role::Admin)));
-        // Once there is one, nothing is made.
+        // No second token is created.
         assert_eq!(make(&fake).await.tokens().count(), 1);
 
-        // What the operator has put there counts.
+        // A token that the operator wrote to the file is used.
         fs::write(&file, "chosen\n").unwrap();
         assert!(make(&Fake::new()).await.token(sum_of("chosen")).is_some());
         fs::write(&file, "\n").unwrap();

@@ -1,4 +1,4 @@
-//! The function behind every route.
+//! Maps endpoints to their handlers.
 
 use crate::apps::{apps, explain, groups, pods, queue, summaries, tasks, updates, versions};
 use crate::auth::audit;
@@ -18,7 +18,7 @@ use crate::transport::request::Request;
 use crate::transport::ui;
 use axum::response::Response;
 
-/// Does what a route is for.
+/// Calls the handler for `endpoint`.
 pub(crate) async fn dispatch(api: &Api, endpoint: Endpoint, request: &Request) -> Result<Response, Error> {
     match endpoint {
         Endpoint::AppCreate => updates::create(api, request).await,

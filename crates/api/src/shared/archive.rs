@@ -1,7 +1,8 @@
-//! Deployments that the cluster has forgotten: the state has the last thousand, this member's disk those of months.
+//! Long-term deployment history. The state keeps the last thousand deployments, and this server's disk keeps months of
+//! them.
 //!
-//! Each member writes down how deployments ended, as `/v3` prints them, a line each; so history costs no memory, and no
-//! member is asked for what another one has. One that was away longer than the state remembers has a gap.
+//! Each server appends finished deployments in `/v3` format, one per line. History therefore uses no memory and needs
+//! no queries between servers. A server that was down for longer than the state's history has a gap.
 
 use crate::shared::journal::Journal;
 use cluster::{DeploymentId, PathId};
@@ -9,11 +10,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use wire::v3;
 
-/// What was written down: the files together have a hundred thousand deployments.
+/// The archive files, which hold about 100,000 deployments in total.
 #[derive(Clone, Debug)]
 pub(crate) struct Archive {
     pub(crate) journal: Journal,
-    /// What is outside of it is not there.
+    /// Changes outside this scope are hidden.
     scope: PathId,
 }
 
@@ -22,26 +23,26 @@ impl Archive {
         Self { journal: Journal::new(dir, "deployments"), scope: PathId::root() }
     }
 
-    /// What there is of it for somebody who may see this part of the cluster.
+    /// Returns the archive restricted to `scope`.
     pub(crate) fn within(&self, scope: PathId) -> Self {
         Self { scope, ..self.clone() }
     }
 
-    /// A deployment as it was written down, as far as it may be seen.
+    /// Parses a line and filters it by scope.
     fn parse(&self, line: &[u8]) -> Option<v3::Deployment> {
         let mut it = serde_json::from_slice::<v3::Deployment>(line).ok()?;
         it.changes.retain(|it| self.scope.covers(&it.app));
         (self.scope.is_root() || !it.changes.is_empty()).then_some(it)
     }
 
-    /// Those that are written down.
+    /// Returns the IDs of all archived deployments.
     pub(crate) fn known(&self) -> BTreeSet<DeploymentId> {
         let mut known = BTreeSet::new();
         self.journal.read(|line| known.extend(id_of(line)));
         known
     }
 
-    /// A deployment as it ended.
+    /// Looks up a finished deployment.
     pub(crate) fn find(&self, id: DeploymentId) -> Option<v3::Deployment> {
         let (begin, mut found) = (format!("{{\"id\":\"{id}\""), None);
         self.journal.read(|line| {
@@ -52,14 +53,14 @@ impl Archive {
         found
     }
 
-    /// The last `limit` that were accepted before a moment.
+    /// Returns the last `limit` matching deployments that were accepted before `before`.
     pub(crate) fn before(
         &self,
         before: &str,
         limit: usize,
         is_wanted: impl Fn(&v3::Deployment) -> bool,
     ) -> Vec<v3::Deployment> {
-        // They stand in the order in which they ended.
+        // Lines are ordered by finish time, so sort by version.
         let mut last: BTreeMap<(String, String), v3::Deployment> = BTreeMap::new();
         self.journal.read(|line| {
             let Some(version) = version_of(line).filter(|it| *it < before) else { return };
@@ -79,7 +80,7 @@ impl Archive {
     }
 }
 
-/// The text of a field that has nothing to be escaped, by what stands before it.
+/// Returns the string value that follows `before`. The value must not contain escapes.
 fn field<'a>(line: &'a [u8], before: &str) -> Option<&'a str> {
     let at = line.windows(before.len()).position(|it| it == before.as_bytes())? + before.len();
     let end = line[at..].iter().position(|it| *it == b'"')?;

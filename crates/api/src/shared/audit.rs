@@ -1,7 +1,8 @@
-//! Who changed something, or was not let: the member that did it, or refused it, writes it down, a line each.
+//! The audit log. The server that performs or denies a change appends one line for it.
 //!
-//! Each line ends with a sum of itself and of the line before, so that one that was changed, taken out or put in shows.
-//! Whoever may write the file can write all that follows anew as well; who minds has the lines shipped as they come.
+//! Each line ends with a hash of itself and the previous line's hash, so edits, deletions and insertions are
+//! detectable. Anyone with write access can recompute the rest of the chain. To guard against that, ship the lines
+//! elsewhere as they are written.
 
 use crate::shared::journal::Journal;
 use cluster::Sum;
@@ -15,15 +16,15 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use wire::v3::AuditEntry;
 
-/// So many wait for the disk. More are left out, and counted: nobody waits for a log.
+/// Capacity of the write queue. Further entries are dropped and counted, so requests never wait for the log.
 const WAITING_MAX: usize = 4096;
-/// So much that strangers were refused is written down each minute; whoever tries all day fills no disk.
+/// Limit on logged failures of unauthenticated requests, so that they cannot fill the disk.
 const STRANGERS_PER_MINUTE: u32 = 60;
 
-/// Before the sum of a line.
+/// Precedes the hash in a line.
 const SUM: &str = ",\"sum\":\"";
 
-/// Writes down who did what. A clone writes to the same files.
+/// The audit log writer. Clones write to the same files.
 #[derive(Clone, Debug)]
 pub(crate) struct Audit {
     journal: Journal,
@@ -37,12 +38,12 @@ impl Audit {
         let journal = Journal::new(dir, "audit");
         let (entries, received) = sync_channel(WAITING_MAX);
         let own = journal.clone();
-        // It ends with the last sender. Without it, all is left out and counted.
+        // The thread exits with the last sender. If it cannot be spawned, all entries are dropped and counted.
         let _ = std::thread::Builder::new().name("audit".to_owned()).spawn(move || keep(&own, &received));
         Self { journal, entries, left_out: Arc::default(), strangers: Arc::default() }
     }
 
-    /// Has it written down.
+    /// Queues an entry.
     pub(crate) fn note(&self, entry: AuditEntry) {
         if entry.user.is_none() && matches!(entry.status, 401 | 403 | 500..) && !self.has_room_for_a_stranger() {
             self.left_out.fetch_add(1, Ordering::Relaxed);
@@ -64,7 +65,7 @@ impl Audit {
         minute.1 <= STRANGERS_PER_MINUTE
     }
 
-    /// The last `n_max` that are wanted, and when something before them was changed, taken out or put in, if it was.
+    /// Returns the last `n_max` matching entries, and the time of the last break in the hash chain, if any.
     pub(crate) fn last(
         &self,
         n_max: usize,
@@ -87,7 +88,7 @@ impl Audit {
     }
 }
 
-/// Writes down what comes, until nobody is left who could send something.
+/// Writes entries until all senders are dropped.
 fn keep(journal: &Journal, entries: &Receiver<AuditEntry>) {
     let (mut chain, mut fails) = (Chain::default(), false);
     journal.read(|line| drop(chain.read(line)));
@@ -99,7 +100,7 @@ fn keep(journal: &Journal, entries: &Receiver<AuditEntry>) {
             Ok(()) => (chain, fails) = (next, false),
             Err(error) if !fails => {
                 let dir = journal.dir().display();
-                tracing::error!(%error, %dir, "who changes what cannot be written down");
+                tracing::error!(%error, %dir, "cannot write the audit log");
                 fails = true;
             }
             Err(_) => {}
@@ -107,7 +108,7 @@ fn keep(journal: &Journal, entries: &Receiver<AuditEntry>) {
     }
 }
 
-/// The sum of the last line; nothing before there is one.
+/// The hash of the last line, if there is one.
 #[derive(Clone, Debug, Default)]
 struct Chain(Option<String>);
 
@@ -117,17 +118,17 @@ impl Chain {
         format!("{high:016x}{low:016x}")
     }
 
-    /// The next line.
+    /// Renders the next line.
     fn print(&mut self, entry: &AuditEntry) -> String {
-        let text = serde_json::to_string(entry).expect("our own types print");
+        let text = serde_json::to_string(entry).expect("audit entries always serialize");
         let sum = self.sum(&text);
         let line = format!("{}{SUM}{sum}\"}}\n", text.trim_end_matches('}'));
         self.0 = Some(sum);
         line
     }
 
-    /// What a line says, and whether it belongs behind the one before. What was before the oldest one nobody knows.
-    /// A line that was cut by the end of the machine says nothing.
+    /// Parses a line and reports whether its hash matches. The oldest line cannot be verified. Returns `None` for a
+    /// line truncated by a crash.
     fn read(&mut self, line: &[u8]) -> Option<(AuditEntry, bool)> {
         let line = std::str::from_utf8(line).ok()?.trim_end();
         let (text, sum) = line.strip_suffix("\"}")?.rsplit_once(SUM)?;
@@ -148,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_was_changed_taken_out_or_put_in_shows() {
+    fn detects_edited_removed_and_inserted_lines() {
         let mut chain = Chain::default();
         let lines: Vec<String> = ["/a", "/b", "/c"].iter().map(|it| chain.print(&entry(it))).collect();
         let follow = |lines: &[&str]| {
@@ -157,7 +158,7 @@ mod tests {
         };
         let [a, b, c] = [&*lines[0], &*lines[1], &*lines[2]];
         assert!(follow(&[a, b, c]) && follow(&[b, c]));
-        // The machine ended in the middle of a line, which was written again.
+        // A crash truncated a line, which was then written again.
         assert!(follow(&[a, &b[..b.len() / 2], b, c]));
         let changed = b.replace("/b", "/x");
         for lines in [&[a, &*changed, c][..], &[a, c], &[a, b, b, c], &[a, "", c]] {
@@ -166,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn strangers_fill_no_disk() {
+    fn rate_limits_unauthenticated_entries() {
         let dir = std::env::temp_dir().join(format!("ekiden-audit-{}", std::process::id()));
         let audit = Audit::new(dir.clone());
         for _ in 0..STRANGERS_PER_MINUTE + 7 {

@@ -1,7 +1,7 @@
-//! Snapshots that this member writes by itself: into a directory of its machine, into a bucket, or both.
+//! Scheduled backups: snapshots written to a local directory, a bucket, or both.
 //!
-//! Each member that has such a place does so, whoever leads: none has to know of the others, and who loses all machines but
-//! one has them all.
+//! Every server with a destination writes its own backups, whether or not it is the leader. This needs no coordination,
+//! and any one surviving server has a complete set.
 
 use bytes::Bytes;
 use cluster::{ClusterId, Timestamp};
@@ -17,65 +17,65 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 use wire::{time, v3};
 
-/// After one that could not be made or kept, the next attempt comes so much later.
+/// Retry delay after a failed backup.
 pub(crate) const AGAIN: Duration = Duration::from_mins(1);
 
-/// The command that is run with a backup may take so long.
+/// Timeout for the post-backup command.
 const THEN_MAX: Duration = Duration::from_mins(10);
 
-/// Where snapshots are written, and how many.
+/// Backup destinations, interval and retention.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Schedule {
-    /// From one to the next.
+    /// The interval between backups.
     pub every: Duration,
-    /// A directory that is there.
+    /// An existing local directory.
     pub directory: Option<PathBuf>,
-    /// A bucket.
+    /// An object storage bucket.
     pub bucket: Option<store::Config>,
-    /// So many are kept in each place; older ones are removed.
+    /// The number of backups to retain in each destination.
     pub keep: usize,
-    /// A command that is run with each in the directory, such as one that takes it to another place: the program, and its
-    /// arguments, in which `{file}` stands for the file. Empty: none.
+    /// A command and its arguments to run on each backup in the directory, for example to copy it elsewhere. `{file}`
+    /// is replaced by the file's path. Empty if there is no command.
     pub then: Vec<String>,
 }
 
 impl Schedule {
-    /// The places, for people.
+    /// Describes the destinations for display.
     fn places(&self) -> String {
         let directory = self.directory.iter().map(|it| it.display().to_string());
         directory.chain(self.bucket.iter().map(|it| it.store.clone())).collect::<Vec<_>>().join(" and ")
     }
 }
 
-/// A snapshot that is to be kept.
+/// A snapshot that is being stored.
 #[derive(Clone, Debug)]
 pub(crate) struct Backup {
-    /// When it was made.
+    /// When it was taken.
     pub(crate) at: Timestamp,
-    /// The last entry that is in it.
+    /// The last log index it includes.
     index: u64,
-    /// Its file.
+    /// The file's content.
     bytes: Bytes,
-    /// Where it is still to come to.
+    /// Destinations that do not have it yet.
     left: Vec<Place>,
 }
 
-/// Where a backup is to come to, in this order.
+/// A backup destination, in processing order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Place {
     Directory,
-    /// Wherever the operator's command takes it.
+    /// The post-backup command.
     Command,
     Bucket,
 }
 
-/// The backups of this member. A clone is the same.
+/// This server's backups. Clones share state.
 #[derive(Clone, Debug)]
 pub(crate) struct Backups {
     schedule: Schedule,
-    /// How the names of this cluster's files begin.
+    /// The file name prefix for this cluster.
     prefix: String,
-    /// What is this member's in the bucket: others write there too, and each looks after its own.
+    /// This server's directory in the bucket. Each server prunes only its own.
     folder: String,
     last: IntGauge,
     failures: IntCounter,
@@ -84,20 +84,20 @@ pub(crate) struct Backups {
 }
 
 impl Backups {
-    /// Those of a cluster, by its name. They are measured from now on.
+    /// Creates the backups for the named cluster and registers their metrics.
     ///
     /// # Errors
-    /// They are measured already.
+    /// Fails if the metrics are already registered.
     pub(crate) fn new(
         schedule: Schedule,
         cluster: &str,
         registry: &prometheus::Registry,
     ) -> Result<Self, prometheus::Error> {
-        let help = "When this member last wrote a backup, in seconds since 1970.";
+        let help = "Time of this server's last successful backup, in seconds since the Unix epoch.";
         let last = IntGauge::new("ekiden_backup_last_success_seconds", help)?;
-        let help = "From one backup of this member to the next, as its operator has set it.";
+        let help = "The configured interval between this server's backups.";
         let every = IntGauge::new("ekiden_backup_every_seconds", help)?;
-        let failures = IntCounter::new("ekiden_backup_failures_total", "Backups that this member could not write.")?;
+        let failures = IntCounter::new("ekiden_backup_failures_total", "Backups that this server failed to write.")?;
         every.set(schedule.every.as_secs() as i64);
         registry.register(Box::new(every))?;
         registry.register(Box::new(last.clone()))?;
@@ -105,7 +105,7 @@ impl Backups {
         Ok(Self { schedule, prefix: prefix(cluster), folder: String::new(), last, failures, problem: Arc::default() })
     }
 
-    /// How they are, for people.
+    /// Returns the backup status for the API.
     pub(crate) fn state(&self) -> v3::BackupState {
         let last = self.last.get();
         v3::BackupState {
@@ -116,26 +116,26 @@ impl Backups {
         }
     }
 
-    /// Those of this member.
+    /// Sets the bucket directory for this server.
     pub(crate) fn of(self, cluster: ClusterId, member: u64) -> Self {
         Self { folder: format!("{cluster}-{member}"), ..self }
     }
 
-    /// When the newest that is there was made: a member that starts anew goes on from it.
+    /// Returns the time of the newest stored backup, so that the schedule continues after a restart.
     pub(crate) async fn look(&self) -> Timestamp {
         let here = self.schedule.directory.as_ref().and_then(|it| names_in(it).ok());
         let there = match self.bucket() {
             Some(Ok(it)) => it.names().await.ok(),
             _ => None,
         };
-        // The older of the two: both are to have it.
+        // Take the older of the two, since both destinations must be current.
         let newest = |names: Vec<String>| names.iter().filter_map(|it| made_at(&self.prefix, it)).max();
         let last = here.into_iter().chain(there).map(|it| newest(it).unwrap_or_default()).min().unwrap_or_default();
         self.last.set((last.0 / 1000) as i64);
         last
     }
 
-    /// A backup that is nowhere yet.
+    /// Creates a backup that is not stored anywhere yet.
     pub(crate) fn make(&self, at: Timestamp, index: u64, bytes: Vec<u8>) -> Backup {
         let Schedule { directory, bucket, then, .. } = &self.schedule;
         let places = [
@@ -151,16 +151,17 @@ impl Backups {
         Some(Bucket::open(self.schedule.bucket.as_ref()?, &self.folder))
     }
 
-    /// Whether it is time for another one than that of `last`. A clock that was ahead, and was set back, does not hold it up.
+    /// Returns whether the next backup after `last` is due. A clock that was set back does not delay it.
     pub(crate) fn is_due(&self, last: Timestamp, now: Timestamp) -> bool {
         is_past(last, self.schedule.every, now)
     }
 
-    /// Takes a backup to all places where it is not yet, and removes what is too old there. One that fails keeps it from no other.
+    /// Stores a backup in its remaining destinations and prunes old ones. A failure in one destination does not affect
+    /// the others.
     pub(crate) async fn keep(&self, backup: &mut Backup) -> Result<(), String> {
         let mut problems = Vec::new();
         for place in std::mem::take(&mut backup.left) {
-            // There is no file for it.
+            // The command needs the local file.
             let waits = place == Place::Command && backup.left.contains(&Place::Directory);
             match if waits { Err(None) } else { self.take_to(place, backup).await.map_err(Some) } {
                 Ok(()) => {}
@@ -184,7 +185,7 @@ impl Backups {
             }
             Place::Command => self.pass_on(&directory.join(name)).await,
             Place::Bucket => {
-                let bucket = self.bucket().unwrap_or_else(|| Err("there is none".to_owned()));
+                let bucket = self.bucket().unwrap_or_else(|| Err("no bucket is configured".to_owned()));
                 let put = async {
                     let bucket = bucket?;
                     bucket.put(&name, &backup.bytes).await?;
@@ -198,9 +199,9 @@ impl Backups {
 
     fn write(&self, file: &Path, bytes: &[u8]) -> io::Result<()> {
         let directory = file.parent().unwrap_or(file);
-        // One that is not there may be a disk that is not mounted: none is made in its place.
+        // Do not create a missing directory, because it may be an unmounted disk.
         if !fs::metadata(directory)?.is_dir() {
-            return Err(io::Error::other("it is no directory"));
+            return Err(io::Error::other("not a directory"));
         }
         snapshot::keep(file, bytes)?;
         tracing::info!(file = %file.display(), bytes = bytes.len(), "wrote a backup");
@@ -209,7 +210,7 @@ impl Backups {
             .try_for_each(|it| fs::remove_file(directory.join(it)))
     }
 
-    /// Runs the operator's command with a backup.
+    /// Runs the post-backup command.
     async fn pass_on(&self, file: &Path) -> Result<(), String> {
         let file = file.display().to_string();
         let mut words = self.schedule.then.iter().map(|it| it.replace("{file}", &file));
@@ -218,16 +219,16 @@ impl Backups {
         let running = command.args(words).stdin(Stdio::null()).kill_on_drop(true).output();
         let ended = tokio::time::timeout(THEN_MAX, running).await;
         let output =
-            ended.map_err(|_| format!("`{program}` did not end within {} minutes", THEN_MAX.as_secs() / 60))?;
+            ended.map_err(|_| format!("`{program}` did not finish within {} minutes", THEN_MAX.as_secs() / 60))?;
         let output = output.map_err(|error| format!("cannot run `{program}`: {error}"))?;
         if output.status.success() {
             return Ok(());
         }
         let said = String::from_utf8_lossy(&output.stderr);
-        Err(format!("`{program}` ended with {}: {}", output.status, said.lines().last().unwrap_or("it said nothing")))
+        Err(format!("`{program}` failed with {}: {}", output.status, said.lines().last().unwrap_or("no error output")))
     }
 
-    /// Takes note of what became of an attempt.
+    /// Records the result of an attempt.
     pub(crate) fn note(&self, written: Result<Timestamp, String>) {
         let problem = match written {
             Ok(at) => {
@@ -235,7 +236,7 @@ impl Backups {
                 None
             }
             Err(why) => {
-                tracing::error!("no backup is where it shall be: {why}");
+                tracing::error!("backup failed: {why}");
                 self.failures.inc();
                 Some(why)
             }
@@ -244,12 +245,12 @@ impl Backups {
     }
 }
 
-/// Whether so much time has passed since `then`, or the clock was set back behind it.
+/// Returns whether `time` has elapsed since `then`, or the clock was set back before it.
 pub(crate) fn is_past(then: Timestamp, time: Duration, now: Timestamp) -> bool {
     now < then || u128::from(now.0 - then.0) >= time.as_millis()
 }
 
-/// A place for backups beyond this machine.
+/// A remote backup destination.
 struct Bucket {
     objects: Arc<dyn ObjectStore>,
     uploads: Arc<dyn ObjectStore>,
@@ -257,7 +258,7 @@ struct Bucket {
 }
 
 impl Bucket {
-    /// What is in this folder.
+    /// Opens the directory `folder` in the bucket.
     fn open(config: &store::Config, folder: &str) -> Result<Self, String> {
         let (objects, prefix) = config.open()?;
         let (uploads, _) = config.open_for_uploads()?;
@@ -269,11 +270,11 @@ impl Bucket {
         let mut writer = store::writer(Arc::clone(&self.uploads), to.clone(), bytes.len() as u64);
         writer.write_all(bytes).await.map_err(|it| it.to_string())?;
         writer.shutdown().await.map_err(|it| it.to_string())?;
-        tracing::info!(file = %to, "wrote a backup into the bucket");
+        tracing::info!(file = %to, "uploaded a backup to the bucket");
         Ok(())
     }
 
-    /// What is there, whosever it is.
+    /// Lists all file names, including unrelated ones.
     async fn names(&self) -> Result<Vec<String>, String> {
         let listed = self.objects.list_with_delimiter(Some(&self.prefix)).await.map_err(|it| it.to_string())?;
         Ok(listed.objects.iter().filter_map(|it| it.location.filename().map(str::to_owned)).collect())
@@ -289,19 +290,19 @@ impl Bucket {
 
 const SUFFIX: &str = ".snapshot";
 
-/// How the files of a cluster begin. Its name may have characters that are none for files.
+/// Returns the file name prefix, replacing characters that may be unsafe in file names.
 fn prefix(cluster: &str) -> String {
     let name: String = cluster.chars().map(|it| if it.is_ascii_alphanumeric() { it } else { '_' }).collect();
     format!("ekiden-{name}-")
 }
 
-/// Names sort by when they were made: `ekiden-prod-20261223T190000Z-52711.snapshot`.
+/// Returns a name that sorts by time: `ekiden-prod-20261223T190000Z-52711.snapshot`.
 fn name(prefix: &str, now: Timestamp, index: u64) -> String {
     let digits: String = time::print(now).split('.').next().unwrap_or_default().replace(['-', ':'], "");
     format!("{prefix}{digits}Z-{index}{SUFFIX}")
 }
 
-/// When a file was made, if it is one of these.
+/// Parses a backup's time from its name. Returns `None` for other files.
 fn made_at(prefix: &str, name: &str) -> Option<Timestamp> {
     let (digits, index) = name.strip_prefix(prefix)?.strip_suffix(SUFFIX)?.split_once('-')?;
     index.parse::<u64>().ok()?;
@@ -312,12 +313,12 @@ fn made_at(prefix: &str, name: &str) -> Option<Timestamp> {
     wire::time::parse(&format!("{date}T{time}.000Z"))
 }
 
-/// What is in a directory, whosever it is.
+/// Lists all file names, including unrelated ones.
 fn names_in(directory: &Path) -> io::Result<Vec<String>> {
     Ok(fs::read_dir(directory)?.flatten().filter_map(|it| it.file_name().into_string().ok()).collect())
 }
 
-/// Of these names those of this cluster's backups that are too old, if so many are kept; and nobody else's.
+/// Returns this cluster's backups other than the newest `keep`. Never returns unrelated files.
 fn old(mut names: Vec<String>, prefix: &str, keep: usize) -> Vec<String> {
     names.retain(|it| made_at(prefix, it).is_some());
     names.sort_unstable();
@@ -332,16 +333,16 @@ mod tests {
     const NOW: Timestamp = Timestamp(1_782_240_000_000);
 
     #[test]
-    fn it_is_due_by_the_clock_also_where_that_was_ahead() {
+    fn is_due_after_interval_or_clock_set_back() {
         let hour = Duration::from_hours(1);
         let after = |ms: u64| Timestamp(NOW.0 + ms);
         assert!(is_past(Timestamp(0), hour, NOW));
         assert!(!is_past(NOW, hour, after(3_599_000)) && is_past(NOW, hour, after(3_600_000)));
-        assert!(is_past(after(86_400_000), hour, NOW), "its clock was a day ahead");
+        assert!(is_past(after(86_400_000), hour, NOW), "the clock was a day ahead");
     }
 
     #[test]
-    fn the_newest_stay_and_what_is_not_ours_too() {
+    fn pruning_keeps_newest_and_unrelated_files() {
         let ours = prefix("prod/eu");
         let of = |n: u64| name(&ours, Timestamp(NOW.0 + n * 86_400_000), 9 + n);
         assert_eq!(of(0), "ekiden-prod_eu-20260623T184000Z-9.snapshot");
@@ -352,7 +353,7 @@ mod tests {
         assert_eq!(old(all(), &ours, 5), [] as [&str; 0]);
     }
 
-    /// Backups into this directory, and what else of the schedule is given.
+    /// Returns backups into `directory` with the post-backup command `then`.
     fn backups(directory: &Path, then: &[&str]) -> Backups {
         let then = then.iter().map(|it| (*it).to_owned()).collect();
         let directory = Some(directory.to_owned());
@@ -365,7 +366,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_command_that_fails_is_told_with_its_last_words() {
+    async fn reports_last_error_line_of_failed_command() {
         let dir = tempfile::tempdir().unwrap();
         let says = async |then: &[&str]| {
             let all = backups(dir.path(), then);
@@ -373,12 +374,12 @@ mod tests {
         };
         assert_eq!(says(&[]).await, Ok(()));
         let refused = says(&["sh", "-c", "echo no room for $0 >&2; exit 3", "here"]).await.unwrap_err();
-        assert_eq!(refused, "`sh` ended with exit status: 3: no room for here");
+        assert_eq!(refused, "`sh` failed with exit status: 3: no room for here");
         assert!(says(&["no-such-program"]).await.unwrap_err().starts_with("cannot run `no-such-program`: "));
     }
 
     #[tokio::test]
-    async fn what_cannot_be_taken_elsewhere_pushes_no_older_one_out() {
+    async fn retries_do_not_evict_older_backups() {
         let dir = tempfile::tempdir().unwrap();
         let names = || {
             let mut names = names_in(dir.path()).unwrap();
@@ -399,11 +400,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn each_place_has_them_whatever_becomes_of_the_others() {
+    async fn destinations_fail_independently() {
         let (here, there) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let mut both = backups(&here.path().join("missing"), &["true"]).of(ClusterId(1), 3);
         let store = there.path().display().to_string();
-        // Any store will do: what a bucket does by itself `object_store` answers for.
+        // A local store is enough, because `object_store` covers bucket-specific behavior.
         both.schedule.bucket = Some(store::Config { store, endpoint: None, region: None, key: None });
         let mut first = backup(&both, 0);
         let refused = both.keep(&mut first).await.unwrap_err();

@@ -1,8 +1,8 @@
-//! Events, posted to those who asked for it: Marathon's old way, before there were streams.
+//! HTTP event callbacks, Marathon's predecessor to the event stream.
 //!
-//! Each subscriber has a task of its own that reads events as a stream does and posts one after another, so that a
-//! slow or broken callback holds up nobody. What waits for it is bounded: a subscriber that falls too far behind
-//! misses what happened meanwhile. Subscriptions are kept by the leader, in memory, and end with its office.
+//! Each subscriber has its own task that posts events in order, so a slow or broken callback blocks no one else. Its
+//! backlog is bounded: a subscriber that falls too far behind misses events. Subscriptions live in the leader's memory
+//! and end when it loses leadership.
 
 use crate::scoped::Scoped;
 use crate::shared::told::{Frame, Told};
@@ -20,44 +20,44 @@ use std::time::Duration;
 use tokio::sync::broadcast;
 use tokio_util::sync::CancellationToken;
 
-/// So many subscribers at most: each costs a task and a connection.
+/// Subscriber limit. Each one costs a task and a connection.
 const SUBSCRIBERS_MAX: usize = 32;
-/// A callback that takes longer to answer has failed.
+/// Timeout for one callback request.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
-/// A callback's port, where its URL names none.
+/// The default port.
 const HTTP_PORT: u16 = 80;
 
-/// Why there is no such subscription.
+/// Why a subscription was rejected.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Refused {
-    /// The URL is none, or none to post to.
+    /// The URL is invalid or unsupported.
     #[error(
-        "parameter 'callbackUrl' must be a URL such as http://hooks.example:8080/events, and only http is called; it is '{0}'"
+        "parameter 'callbackUrl' must be an http URL such as http://hooks.example:8080/events; got '{0}'"
     )]
     NoUrl(String),
-    /// The operator has not allowed calls to this place.
+    /// The host is not in the allowlist.
     #[error(
-        "calls to {0} are not allowed: Ekiden would call from inside its own network, so the operator has to name each \
-         place in event_callbacks of the members' configuration; GET /v2/events needs no permission"
+        "callbacks to {0} are not allowed: they originate inside the cluster's network, so each host must be listed \
+         in event_callbacks in the server configuration; GET /v2/events needs no such setting"
     )]
     NotAllowed(String),
-    /// There are too many.
-    #[error("there are {SUBSCRIBERS_MAX} subscriptions already: remove one, or read GET /v2/events")]
+    /// The subscriber limit is reached.
+    #[error("the limit of {SUBSCRIBERS_MAX} subscriptions is reached: remove one, or use GET /v2/events")]
     TooMany,
 }
 
-/// Where events come from.
+/// The event sources for a subscription.
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
     pub(crate) control: Scoped,
     pub(crate) told: Told,
-    /// What is told beside the log.
+    /// Events that do not come from the log.
     pub(crate) notices: broadcast::Sender<Frame>,
     /// Ends all subscriptions.
     pub(crate) shutdown: CancellationToken,
 }
 
-/// Those who are told. A clone is a handle to the same ones.
+/// The active subscriptions. Clones share state.
 #[derive(Clone, Debug)]
 pub(crate) struct Callbacks {
     client: Client,
@@ -70,15 +70,15 @@ impl Callbacks {
         Self { client, running: Arc::default() }
     }
 
-    /// The URLs that are called now.
+    /// Returns the subscribed URLs.
     pub(crate) fn urls(&self) -> Vec<String> {
         self.running().keys().cloned().collect()
     }
 
-    /// Calls this URL from now on, if it is one of the allowed places; one that is called already goes on to be.
+    /// Subscribes `url` if its host is allowed. Does nothing if it is already subscribed.
     ///
     /// # Errors
-    /// [`Refused`]: nothing is called that was not before.
+    /// On [`Refused`], no subscription is added.
     pub(crate) fn add(&self, source: Source, allowed: &[String], url: &str) -> Result<(), Refused> {
         let target = check(url, allowed)?;
         let mut running = self.running();
@@ -92,13 +92,13 @@ impl Callbacks {
         running.insert(url.to_owned(), stop.clone());
         drop(running);
         let caller = Caller { client: self.client.clone(), target, is_failing: false };
-        // Readers are registered before the answer: what happens behind it is told.
+        // Subscribe before responding, so that no later event is missed.
         let items = source.control.events(None);
         let notices = source.notices.subscribe();
         let (callbacks, url) = (self.clone(), url.to_owned());
         tokio::spawn(async move {
             caller.run(source, items, notices, stop.clone()).await;
-            // Unless it was removed, and perhaps added again.
+            // If it was cancelled, the URL was already removed and may have been added again.
             if !stop.is_cancelled() {
                 callbacks.running().remove(&url);
             }
@@ -106,7 +106,7 @@ impl Callbacks {
         Ok(())
     }
 
-    /// Calls this URL no more. Returns whether it was.
+    /// Unsubscribes `url`. Returns whether it was subscribed.
     pub(crate) fn remove(&self, url: &str) -> bool {
         let removed = self.running().remove(url);
         removed.inspect(CancellationToken::cancel).is_some()
@@ -117,7 +117,7 @@ impl Callbacks {
     }
 }
 
-/// The URL, if it may be called: `allowed` has `host:port`, or a host alone for port 80.
+/// Parses `url` and checks it against `allowed`, whose entries are `host:port`, or a bare host for port 80.
 fn check(url: &str, allowed: &[String]) -> Result<Uri, Refused> {
     let no_url = || Refused::NoUrl(url.escape_debug().to_string());
     let uri: Uri = url.parse().map_err(|_| no_url())?;
@@ -134,7 +134,7 @@ fn check(url: &str, allowed: &[String]) -> Result<Uri, Refused> {
     if is_allowed { Ok(uri) } else { Err(Refused::NotAllowed(wanted)) }
 }
 
-/// One subscriber.
+/// Delivers events to one subscriber.
 struct Caller {
     client: Client,
     target: Uri,
@@ -142,7 +142,7 @@ struct Caller {
 }
 
 impl Caller {
-    /// Posts what happens until it is stopped, or this member leads no more.
+    /// Posts events until stopped or until this server loses leadership.
     async fn run(
         mut self,
         source: Source,
@@ -155,7 +155,7 @@ impl Caller {
                 () = stop.cancelled() => return,
                 item = items.next() => match item {
                     None => {
-                        tracing::info!(place = self.place(), "a subscription ended with this member's leadership");
+                        tracing::info!(place = self.place(), "a subscription ended because this server is no longer the leader");
                         return;
                     }
                     Some(EventItem::Gap { .. }) => continue,
@@ -184,35 +184,35 @@ impl Caller {
         }
     }
 
-    /// Where it is, for the log: the rest of its URL may hold what is nobody else's business.
+    /// Returns the host and port for logging. The rest of the URL may contain secrets.
     fn place(&self) -> &str {
         self.target.authority().map_or("", |it| it.as_str())
     }
 
-    /// Posts one event. One that cannot be delivered is dropped; the log says when that begins and ends.
+    /// Posts one event, dropping it on failure. Logs when failures start and stop.
     async fn call(&mut self, event: Bytes) {
         let mut request = http::Request::new(Full::from(event));
         *request.method_mut() = Method::POST;
         *request.uri_mut() = self.target.clone();
         request.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
-        // What it answers is not read, and redirections are not followed.
+        // The response body is not read, and redirects are not followed.
         let failure = match tokio::time::timeout(CALL_TIMEOUT, self.client.request(request)).await {
             Ok(Ok(answer)) if answer.status().is_success() => None,
-            Ok(Ok(answer)) => Some(format!("it answered {}", answer.status())),
+            Ok(Ok(answer)) => Some(format!("it responded with {}", answer.status())),
             Ok(Err(error)) => Some(with_causes(&error)),
-            Err(_) => Some(format!("it did not answer in {} s", CALL_TIMEOUT.as_secs())),
+            Err(_) => Some(format!("no response within {} s", CALL_TIMEOUT.as_secs())),
         };
         match failure {
             Some(why) if !self.is_failing => {
                 tracing::warn!(
                     place = self.place(),
                     why,
-                    "a callback failed; events for it are dropped until it works"
+                    "a callback failed; its events are dropped until it recovers"
                 );
                 self.is_failing = true;
             }
             None if self.is_failing => {
-                tracing::info!(place = self.place(), "a callback works again");
+                tracing::info!(place = self.place(), "a callback has recovered");
                 self.is_failing = false;
             }
             _ => {}
@@ -225,7 +225,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_places_that_the_operator_named_are_called() {
+    fn allows_only_listed_hosts() {
         let allowed =
             ["hooks.example:8080", "plain.example", "10.0.0.7:9000", "[::1]:9000", "[::2]"].map(str::to_owned);
         for (url, expect) in [
@@ -253,6 +253,6 @@ mod tests {
         ] {
             assert_eq!(check(url, &allowed).is_ok(), expect, "{url}");
         }
-        assert!(check("http://hooks.example:8080/", &[]).is_err(), "nothing is allowed unless somebody says so");
+        assert!(check("http://hooks.example:8080/", &[]).is_err(), "nothing is allowed by default");
     }
 }

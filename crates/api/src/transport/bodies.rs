@@ -1,9 +1,8 @@
-//! Bodies of requests, read within a budget of bytes that all connections share.
+//! Reads request bodies within a memory budget shared by all connections.
 //!
-//! Nobody has said who he is before his body is there, so what is kept of bodies is bounded for all together. The
-//! beginning of each, as much as nearly all bodies have, is drawn from a part of the budget that long ones cannot use
-//! up: whoever sends many of these at once keeps nobody from a change of an app. What was drawn is given back when
-//! the request is answered.
+//! Bodies can come from unauthenticated clients, so their total size is bounded. The first 64 KiB of each, enough for
+//! nearly all requests, comes from a reserved part of the budget. A flood of large bodies therefore cannot block
+//! ordinary app changes. The budget is released when the request completes.
 
 use crate::transport::error::Error;
 use axum::body::Body;
@@ -14,14 +13,14 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// A longer body is a long one.
+/// Bytes of each body that come from the reserved part.
 pub(crate) const SHORT_BYTES_MAX: usize = 64 * 1024;
-/// This part of the budget is for the beginnings of bodies: one in so many bytes.
+/// The reserved part is the budget divided by this.
 const SHORT_SHARE: usize = 4;
-/// What is kept for a body first; nearly all are shorter.
+/// The initial allocation, which fits nearly all bodies.
 const FIRST_BYTES: usize = 4 * 1024;
 
-/// The budget. A clone is a handle to the same one.
+/// The body memory budget. Clones share it.
 #[derive(Clone, Debug)]
 pub(crate) struct Bodies {
     short: Arc<Semaphore>,
@@ -29,7 +28,7 @@ pub(crate) struct Bodies {
     timeout: Duration,
 }
 
-/// A body, whole, and its part of the budget.
+/// A complete body and its share of the budget.
 #[derive(Debug, Default)]
 pub(crate) struct Held {
     bytes: BytesMut,
@@ -38,22 +37,22 @@ pub(crate) struct Held {
 }
 
 impl Bodies {
-    /// A budget of so many bytes for all bodies; each has to arrive in this time.
+    /// Creates a budget of `bytes_max` in total, with a read timeout per body.
     pub(crate) fn new(bytes_max: usize, timeout: Duration) -> Self {
         let short = bytes_max / SHORT_SHARE;
         Self { short: Arc::new(Semaphore::new(short)), long: Arc::new(Semaphore::new(bytes_max - short)), timeout }
     }
 
-    /// Reads a body of at most so many bytes.
+    /// Reads a body of at most `bytes_max`.
     ///
     /// # Errors
-    /// It is longer, it is too slow, or others hold the whole budget.
+    /// Fails if the body is too large or too slow, or the budget is exhausted.
     pub(crate) async fn read(&self, headers: &HeaderMap, body: Body, bytes_max: usize) -> Result<Held, Error> {
         let declared = headers.get(header::CONTENT_LENGTH).and_then(|it| it.to_str().ok()?.parse::<usize>().ok());
         if declared.is_some_and(|it| it > bytes_max) {
             return Err(Error::TooLarge { bytes_max });
         }
-        // What has no chance now need not be sent.
+        // Reject early if the declared length cannot fit.
         if declared.is_some_and(|it| it.saturating_sub(SHORT_BYTES_MAX) > self.long.available_permits()) {
             return Err(Error::Busy { what: "bodies" });
         }
@@ -74,13 +73,13 @@ impl Bodies {
                 return Err(Error::TooLarge { bytes_max });
             }
             self.draw(&mut held, needed, most)?;
-            // Copied: a frame may be a byte of a buffer that it would keep alive.
+            // Copy, because a tiny frame could keep a large buffer alive.
             held.bytes.extend_from_slice(&data);
         }
         Ok(held)
     }
 
-    /// Makes room for so many bytes, twice what there is where less is needed, but for no more than `most`.
+    /// Reserves at least `needed` bytes, doubling the reservation up to `most`.
     fn draw(&self, held: &mut Held, needed: usize, most: usize) -> Result<(), Error> {
         if needed <= held.n_drawn {
             return Ok(());
@@ -91,7 +90,7 @@ impl Bodies {
         let of_long = wanted - held.n_drawn - of_short;
         for (budget, bytes) in [(&self.short, of_short), (&self.long, of_long)] {
             if bytes > 0 {
-                // Bodies have some MiB at most.
+                // The cast is safe because bodies are at most a few MiB.
                 held.permits.push(Arc::clone(budget).try_acquire_many_owned(bytes as u32).map_err(busy)?);
             }
         }
@@ -102,7 +101,7 @@ impl Bodies {
 }
 
 impl Held {
-    /// The body, and what gives its part of the budget back.
+    /// Returns the body and the permits that hold its budget.
     pub(crate) fn into_parts(self) -> (Bytes, Vec<OwnedSemaphorePermit>) {
         (self.bytes.freeze(), self.permits)
     }
@@ -121,7 +120,7 @@ mod tests {
         Body::from_stream(stream::iter(chunks.collect::<Vec<_>>()))
     }
 
-    /// Bytes that are not drawn, for beginnings and for the rest.
+    /// Returns the available bytes in the reserved and the general part.
     fn left(bodies: &Bodies) -> (usize, usize) {
         (bodies.short.available_permits(), bodies.long.available_permits())
     }
@@ -131,7 +130,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn long_bodies_leave_room_for_short_ones_and_give_it_back() {
+    async fn large_bodies_do_not_starve_small_ones() {
         let bodies = Bodies::new(16 * MIB, Duration::from_secs(10));
         let full = left(&bodies);
         let mut held = Vec::new();
@@ -144,7 +143,7 @@ mod tests {
         assert_eq!((held.len(), refused), (3, 503));
         let drawn: usize = held.iter().map(|it| it.n_drawn).sum();
         let kept: usize = held.iter().map(|it| it.bytes.capacity()).sum();
-        assert!(drawn <= 16 * MIB && kept <= drawn + MIB, "{kept} bytes are kept, {drawn} are drawn");
+        assert!(drawn <= 16 * MIB && kept <= drawn + MIB, "{kept} bytes are allocated, {drawn} are reserved");
         assert_eq!(read(&bodies, SHORT_BYTES_MAX).await.unwrap().into_parts().0.len(), SHORT_BYTES_MAX);
         drop(held);
         assert_eq!(left(&bodies), full);
@@ -152,7 +151,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_body_that_has_no_chance_is_refused_before_it_is_sent() {
+    async fn rejects_oversized_declared_body_early() {
         let bodies = Bodies::new(4 * MIB, Duration::from_secs(10));
         let mut headers = HeaderMap::new();
         headers.insert(header::CONTENT_LENGTH, (4 * MIB).into());
@@ -162,7 +161,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_body_that_is_announced_and_not_sent_draws_nothing() {
+    async fn declared_but_unsent_body_reserves_nothing() {
         let bodies = Bodies::new(16 * MIB, Duration::from_millis(20));
         let full = left(&bodies);
         let mut headers = HeaderMap::new();
@@ -170,13 +169,13 @@ mod tests {
         let never = Body::from_stream(stream::pending::<Result<Bytes, Infallible>>());
         let reading = bodies.read(&headers, never, 4 * MIB);
         tokio::pin!(reading);
-        assert!(futures::poll!(&mut reading).is_pending(), "it is waited for");
+        assert!(futures::poll!(&mut reading).is_pending(), "the read is pending");
         assert_eq!(left(&bodies), full);
         assert_eq!(reading.await.unwrap_err().answer().0, 408);
     }
 
     #[tokio::test]
-    async fn a_short_body_draws_little_more_than_it_has() {
+    async fn small_body_reserves_initial_allocation() {
         let bodies = Bodies::new(16 * MIB, Duration::from_secs(10));
         let (short, _) = left(&bodies);
         let held = read(&bodies, 1024).await.unwrap();

@@ -1,7 +1,7 @@
-//! Answers in gzip, for clients that take it.
+//! Gzip compression of responses.
 //!
-//! Only answers that are long enough to gain anything: whole, or chunk by chunk where they are printed so. Streams of
-//! events go out as they come, and what a stand-by passes on stays as the leader made it.
+//! Only responses that are large enough to benefit are compressed, chunk by chunk if they are streamed. Event streams
+//! and responses proxied from the leader are left unchanged.
 
 use axum::body::{Body, HttpBody};
 use axum::response::{IntoResponse, Response};
@@ -13,12 +13,12 @@ use http::{HeaderMap, HeaderValue, StatusCode, header};
 use http_body_util::BodyExt;
 use std::io::{self, Write};
 
-/// A shorter answer fits into a packet as it is, bytes.
+/// A smaller response already fits in one packet.
 const MIN: u64 = 1024;
-/// A longer one is compressed on another thread, so that the tasks of this one do not wait, bytes.
+/// A larger response is compressed on a blocking thread so that it does not stall other tasks.
 const AT_ONCE_MAX: u64 = 64 * 1024;
 
-/// Whether the client takes gzip.
+/// Returns whether the client accepts gzip.
 pub(crate) fn is_accepted(headers: &HeaderMap) -> bool {
     let given = headers.get_all(header::ACCEPT_ENCODING).iter().filter_map(|it| it.to_str().ok());
     let mut star = false;
@@ -35,7 +35,7 @@ pub(crate) fn is_accepted(headers: &HeaderMap) -> bool {
     star
 }
 
-/// Compresses an answer where that is worth it.
+/// Compresses a response if that is worthwhile.
 pub(crate) async fn gzip(response: Response) -> Response {
     if !is_compressible(response.headers()) {
         return response;
@@ -48,8 +48,8 @@ pub(crate) async fn gzip(response: Response) -> Response {
     let text = match body.collect().await {
         Ok(collected) => collected.to_bytes(),
         Err(error) => {
-            // Our own bodies are in memory and cannot fail; half an answer must not look like a whole one.
-            tracing::error!(%error, "an answer could not be read for compressing it");
+            // Our bodies are in memory and should not fail. A partial response must not look complete.
+            tracing::error!(%error, "cannot read a response body for compression");
             return StatusCode::INTERNAL_SERVER_ERROR.into_response();
         }
     };
@@ -66,7 +66,7 @@ pub(crate) async fn gzip(response: Response) -> Response {
     Response::from_parts(parts, Body::from(packed))
 }
 
-/// Compresses an answer of unknown length as it goes out.
+/// Compresses a response of unknown length as it streams.
 fn in_chunks(response: Response) -> Response {
     let (mut parts, body) = response.into_parts();
     parts.headers.append(header::VARY, HeaderValue::from_static("accept-encoding"));
@@ -74,7 +74,7 @@ fn in_chunks(response: Response) -> Response {
     let encoder = GzEncoder::new(Vec::new(), Compression::fast());
     let packed = stream::unfold(Some((body.into_data_stream(), encoder)), |rest| async move {
         let (mut chunks, mut encoder) = rest?;
-        // The encoder keeps some until it has enough: an empty chunk would end nothing, and say nothing.
+        // The encoder buffers input, so keep feeding it until it has output instead of yielding empty chunks.
         loop {
             match chunks.next().await {
                 None => return Some((encoder.finish().map(Bytes::from), None)),
@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clients_say_what_they_take() {
+    fn parses_accept_encoding() {
         for (given, expect) in [
             ("", false),
             ("gzip", true),

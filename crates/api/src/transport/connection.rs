@@ -1,62 +1,62 @@
-//! A client's connection: whose it is, and how much a stranger may take of the server.
+//! Client connections: peer identity and resource limits.
 
 pub(crate) mod watch;
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
-/// The other end of a request's connection.
+/// The remote end of a request's connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Peer {
     pub(crate) address: SocketAddr,
     pub(crate) speaks: Speaks,
 }
 
-/// How the other end speaks.
+/// How the client is connected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Speaks {
-    /// In the clear.
+    /// Plain HTTP.
     Plain,
-    /// In the clear, where TLS is spoken: it is told so, and nothing else.
+    /// Plain HTTP on a TLS port. The client only gets an error that explains this.
     PlainToTls,
-    /// By TLS.
+    /// TLS.
     Tls,
-    /// As this member, for clients of its own: what it says of them is believed.
+    /// Forwarded by the server with this ID, whose information about the original client is trusted.
     Member(u64),
 }
 
-/// What a stranger may take of the server.
+/// Resource limits for unauthenticated clients.
 #[derive(Clone, Debug)]
 pub struct Limits {
-    /// Connections in all. Where there is one more, those whose clients are waited for longest are closed, of the
-    /// address that has most; while all are being answered, it waits.
+    /// Total connection limit. At the limit, the longest-idle connections of the address with the most connections are
+    /// closed. If all are busy, a new connection waits.
     pub connections_max: usize,
-    /// Connections of one address; for one more, the laziest of the same address are closed.
+    /// Connection limit per address. At the limit, that address's longest-idle connections are closed.
     pub connections_per_address_max: usize,
-    /// Who has not come to speak TLS by then is disconnected.
+    /// Timeout for the TLS handshake.
     pub handshake_timeout: Duration,
-    /// From a request's first byte to the end of its headers; a slower client is disconnected.
+    /// Timeout from a request's first byte to the end of its headers.
     pub head_timeout: Duration,
     /// An idle connection is closed after this time.
     pub idle_timeout: Duration,
-    /// A client that takes nothing of its answer for so long is disconnected; readers of events too.
+    /// A client that reads nothing of its response for this long is disconnected. Also applies to event streams.
     pub write_timeout: Duration,
-    /// No head is longer, bytes.
+    /// Size limit for the request line and headers, in bytes.
     pub head_bytes_max: usize,
-    /// No head has more headers.
+    /// Limit on the number of headers.
     pub headers_max: usize,
-    /// At the end requests have so long to finish.
+    /// How long requests may take to finish at shutdown.
     pub drain_timeout: Duration,
 }
 
-/// So many connections are enough for anybody; each may take some tens of KiB.
+/// Upper bound on connections. Each can use tens of KiB.
 const CONNECTIONS_MAX: usize = 8192;
-/// This part of the files that a process may open is for connections of the API, one in so many: the rest is for the
-/// log, the other members, the agents, the engine.
+/// API connections may use the open file limit divided by this. The rest is for the log, other servers, agents and
+/// Docker.
 const FILES_SHARE: u64 = 2;
 
 impl Limits {
-    /// The limits of a process that may have so many files open.
+    /// Returns the limits for a process that may open `files_max` files.
     pub fn within(files_max: u64) -> Self {
         let connections_max =
             usize::try_from(files_max / FILES_SHARE).map_or(CONNECTIONS_MAX, |it| it.min(CONNECTIONS_MAX));
@@ -80,10 +80,10 @@ impl Default for Limits {
     }
 }
 
-/// Bits of an IPv6 address that belong to one site; what is behind them anybody there can choose.
+/// The IPv6 prefix length of one site. Clients can choose the remaining bits freely.
 const SITE_BITS: u32 = 64;
 
-/// What is counted as one peer: an IPv4 address, or a site's part of an IPv6 address.
+/// Returns the key for per-address limits: an IPv4 address or an IPv6 site prefix.
 pub(crate) fn site(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(it) if !it.is_loopback() => {

@@ -1,4 +1,4 @@
-//! Everything that can go wrong with a request, and the one place that says how it is answered.
+//! Request errors and their HTTP responses.
 
 use crate::login;
 use axum::body::Body;
@@ -9,196 +9,197 @@ use http::{HeaderValue, StatusCode, header};
 use wire::from_wire::Problems;
 use wire::v2::{Details, ErrorBody, LockingDeployment};
 
-/// Why a request was not done.
+/// Why a request failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The body is no JSON.
+    /// The body is not valid JSON.
     #[error("Invalid JSON")]
     NotJson {
-        /// The parser's text.
+        /// The parser's error message.
         details: String,
     },
-    /// There is no body.
+    /// The body is missing.
     #[error("Please specify data in JSON format")]
     NoBody,
-    /// The body's content is wrong, in these places.
+    /// The body failed validation.
     #[error("Object is not valid")]
     Invalid(Problems),
-    /// One argument is wrong.
+    /// An argument is invalid.
     #[error("{0}")]
     Argument(String),
     /// An app cannot load a snapshot.
     #[error("{0}")]
     NotImportable(String),
-    /// The request makes no sense.
+    /// The request is malformed.
     #[error("{0}")]
     Bad(String),
-    /// What is asked for is not there.
+    /// The resource does not exist.
     #[error("{1}")]
     NotFound(Missing, String),
-    /// It cannot be done beside what is there.
+    /// The request conflicts with the current state.
     #[error("{0}")]
     Conflict(String),
-    /// Another method is needed.
+    /// The route does not support this method.
     #[error("Method Not Allowed")]
     Method {
-        /// Which ones, separated by commas.
+        /// The allowed methods, separated by commas.
         allow: String,
     },
-    /// The client accepts nothing that can be given.
+    /// The client accepts none of the available media types.
     #[error("Not Acceptable")]
     NotAcceptable,
-    /// The body comes in a form that is not taken.
+    /// The body's media type is unsupported.
     #[error("Unsupported Media Type")]
     MediaType {
-        /// In which form it would be.
+        /// Describes the supported media type.
         details: &'static str,
     },
-    /// The body is too long.
-    #[error("Request Entity Too Large: a body may have {bytes_max} bytes at most")]
+    /// The body is too large.
+    #[error("Request Entity Too Large: the body is limited to {bytes_max} bytes")]
     TooLarge {
-        /// How long it may be.
+        /// The size limit.
         bytes_max: usize,
     },
-    /// The API is called by a name that could be anybody's.
-    #[error("this is not '{host}': where that name is meant, the operator adds it to 'hosts' of every member")]
+    /// The request's host name is not allowed.
+    #[error("host '{host}' is not allowed: to use this name, add it to 'allowed_hosts' on every server")]
     Misdirected {
-        /// Which one.
+        /// The requested host.
         host: String,
     },
-    /// A page that is not ours asks for a change.
+    /// A cross-origin page requested a change.
     #[error(
-        "a page from elsewhere ({origin}) changes nothing here: where it is meant, the operator adds its host to 'hosts' of every member"
+        "cross-origin changes from {origin} are not allowed: to allow them, add its host to 'allowed_hosts' on every \
+         server"
     )]
     Foreign {
-        /// Where it is from.
+        /// The page's origin.
         origin: String,
     },
-    /// Somebody speaks in the clear where TLS is spoken.
-    #[error("this server speaks TLS: ask {address}, and take another token if one was sent with this request")]
+    /// A plain HTTP request was sent to a TLS port.
+    #[error("this server requires TLS: use {address}, and replace any token that was sent with this request")]
     Plain {
-        /// Where what is asked for is.
+        /// The `https` URL to use.
         address: String,
     },
-    /// Others have taken all that there is of something.
-    #[error("there are too many {what} at once: try again in a moment")]
+    /// A shared resource is exhausted.
+    #[error("too many concurrent {what}: try again shortly")]
     Busy {
-        /// Of what.
+        /// The resource, as a plural noun.
         what: &'static str,
     },
-    /// A fault of the program: the log says which.
-    #[error("Internal Server Error: the log of this member says why")]
+    /// A handler panicked. The details are in the log.
+    #[error("Internal Server Error: see the server's log for details")]
     Panicked,
-    /// The body did not come in time.
+    /// The body timed out.
     #[error("Request Timeout: the body did not arrive in time")]
     Timeout,
-    /// Deployments hold an app, for these reasons.
+    /// Deployments have locked an app.
     #[error("{message}")]
     Locked {
-        /// Marathon's text.
+        /// Marathon's message.
         message: String,
-        /// Which ones.
+        /// The locking deployments.
         deployments: Vec<LockingDeployment>,
     },
-    /// An app has another version than the request is for.
-    #[error("app '{app}' has version {version} now, and not the one that the request is for")]
+    /// An app's version is not the one the request expects.
+    #[error("app '{app}' is now at version {version}, not the version that the request expects")]
     Stale {
-        /// Which.
+        /// The app.
         app: AppId,
-        /// As it is printed.
+        /// The current version, formatted.
         version: String,
     },
-    /// What was planned would be something else now.
-    #[error("the apps, or their definitions, are others than when this was planned")]
+    /// The apps have changed since the plan was made.
+    #[error("plan is stale: the apps have changed since it was made")]
     StalePlan,
-    /// A node is not silent, or is given up by itself.
+    /// The node is responsive, or will be marked lost without an override.
     #[error("{0}")]
     NotHeld(String),
-    /// A deployment is over: nothing can be done with it any more.
-    #[error("deployment {deployment} has ended: {how}")]
+    /// The deployment has already finished.
+    #[error("deployment {deployment} has already finished: {how}")]
     Ended {
-        /// Which.
+        /// The deployment.
         deployment: DeploymentId,
-        /// In a word.
+        /// Its result, in one word.
         how: &'static str,
     },
-    /// The operator has not allowed it.
+    /// The configuration does not allow the operation.
     #[error("{0}")]
     Forbidden(String),
-    /// The operator of a node does not let users run commands in its containers.
-    #[error("users may run no commands in the containers of node '{node}'")]
+    /// Exec is disabled on the node.
+    #[error("exec is disabled on node '{node}'")]
     NoExec {
-        /// Which.
+        /// The node.
         node: NodeId,
     },
-    /// A command did not run inside of a container.
-    #[error("the command was not run: {0}")]
+    /// A command could not be run in a container.
+    #[error("cannot run the command: {0}")]
     NotRun(String),
-    /// Data of an app cannot be taken.
-    #[error("the data cannot be taken: {0}")]
+    /// An app's data cannot be snapshotted.
+    #[error("cannot take a data snapshot: {0}")]
     NoData(String),
-    /// A value cannot be kept in clear.
-    #[error("this member cannot seal secrets: {0}")]
+    /// A secret value cannot be encrypted.
+    #[error("this server cannot encrypt secrets: {0}")]
     Unsealed(String),
-    /// Somebody is not logged in.
+    /// An OIDC login failed.
     #[error(transparent)]
     Login(#[from] login::Fault),
-    /// What is asked for is a conversation.
-    #[error("this is a WebSocket: the request asks for none")]
+    /// The endpoint requires a WebSocket.
+    #[error("this endpoint requires a WebSocket upgrade")]
     NoWebSocket,
-    /// The control plane said no, or nothing.
+    /// The control plane rejected the request or is unavailable.
     #[error(transparent)]
     Submit(#[from] SubmitError),
-    /// The request cannot be passed on, for nobody leads.
+    /// The request cannot be forwarded because there is no leader.
     #[error("Could not determine the current leader")]
     NoLeader,
-    /// The request cannot be passed on to the leader.
+    /// Forwarding the request to the leader failed.
     #[error("{0}")]
     Gateway(String),
-    /// The leader went away before it had answered.
+    /// The leader disconnected before responding.
     #[error("{0}")]
     LeaderGone(&'static str),
 }
 
-/// What is not there.
+/// The kind of resource that was not found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Missing {
-    /// Anything at this path.
+    /// A route.
     Route,
-    /// An app, or a pod.
+    /// An app or pod.
     App,
     /// A deployment.
     Deployment,
     /// A group.
     Group,
-    /// A version of something.
+    /// A version.
     Version,
     /// An instance.
     Instance,
     /// A node.
     Node,
-    /// A lock, or a pin.
+    /// A lock or pin.
     Lock,
-    /// A container that no assignment covers.
+    /// An orphaned container.
     Orphan,
     /// A persistent volume.
     Volume,
-    /// Something else.
+    /// Any other resource.
     Other,
 }
 
 impl Error {
-    /// An app that does not exist.
+    /// Returns the error for an unknown app.
     pub fn no_app(id: &AppId) -> Self {
         Self::NotFound(Missing::App, format!("App '{id}' does not exist"))
     }
 
-    /// A task that does not exist.
+    /// Returns the error for an unknown task.
     pub fn no_task(id: &str) -> Self {
         Self::NotFound(Missing::Instance, format!("Task '{id}' does not exist"))
     }
 
-    /// The status and body, as Marathon answers.
+    /// Returns the Marathon-compatible status and body.
     pub fn answer(&self) -> (StatusCode, ErrorBody) {
         let message = self.to_string();
         let plain = |status| (status, ErrorBody { message: message.clone(), ..ErrorBody::default() });
@@ -252,7 +253,7 @@ fn detailed(status: StatusCode, message: &str, details: Details) -> (StatusCode,
     (status, body)
 }
 
-/// How the cluster's own refusals are answered.
+/// Returns the status and body for a rejected command.
 fn rejection(rejected: &Rejected) -> (StatusCode, ErrorBody) {
     let message = rejected.to_string();
     let deployments: &[DeploymentId] = match rejected {
@@ -362,11 +363,11 @@ impl IntoResponse for Error {
     }
 }
 
-/// How who asks may say who it is (RFC 9110 §11.6.1). Basic is taken too, and not named: a browser would ask for a
-/// password in a window of its own.
+/// The authentication challenge (RFC 9110 §11.6.1). Basic is also accepted but not advertised, because browsers would
+/// show a password prompt.
 const CHALLENGE: &str = "Bearer realm=\"ekiden\"";
 
-/// An answer with a JSON body.
+/// Returns a response with `body` serialized as JSON.
 pub(crate) fn json(status: StatusCode, body: &impl serde::Serialize) -> Response {
     match serde_json::to_vec(body) {
         Ok(text) => json_text(status, text),
@@ -374,7 +375,7 @@ pub(crate) fn json(status: StatusCode, body: &impl serde::Serialize) -> Response
     }
 }
 
-/// An answer with this JSON body.
+/// Returns a response with an already serialized JSON body.
 pub(crate) fn json_text(status: StatusCode, text: Vec<u8>) -> Response {
     let mut response = Response::new(Body::from(text));
     *response.status_mut() = status;
@@ -382,8 +383,8 @@ pub(crate) fn json_text(status: StatusCode, text: Vec<u8>) -> Response {
     response
 }
 
-/// Our own types always print; we answer all the same.
+/// Returns a 500. Our own types should always serialize.
 fn unprintable(error: &serde_json::Error) -> Response {
-    tracing::error!(%error, "an answer could not be written as JSON");
+    tracing::error!(%error, "cannot serialize a response as JSON");
     StatusCode::INTERNAL_SERVER_ERROR.into_response()
 }

@@ -1,23 +1,23 @@
-//! The container: image, options and volumes. Ports are read by [`super::ports`].
+//! Parses `container`: image, options and volumes. [`super::ports`] parses the ports.
 
 use super::read::Object;
 use super::secrets::Named;
 use super::{Problems, image, refused, secrets, volumes};
 use cluster::{Fetch, Volume};
 
-/// What a container is made of.
+/// A parsed `container`.
 #[derive(Default)]
 pub(super) struct Container {
-    /// Absent: that of the operator's choice.
+    /// `None` selects the configured default image.
     pub(super) image: Option<String>,
     pub(super) force_pull: bool,
     pub(super) parameters: Vec<(String, String)>,
     pub(super) volumes: Vec<Volume>,
-    /// Which of the app's secrets its registry is shown.
+    /// The name of the app secret that holds the registry credentials.
     pub(super) pull_secret: Option<String>,
     /// Whether the user named the `MESOS` containerizer.
     pub(super) mesos: bool,
-    /// What is wrong with it has been said: nothing is missed in what could not be read.
+    /// Parsing failed and was reported, so skip follow-up errors about missing fields.
     pub(super) is_refused: bool,
 }
 
@@ -25,7 +25,7 @@ const KNOWN: &[&str] = &["type", "docker", "volumes", "portMappings", "linuxInfo
 const KNOWN_OF_DOCKER: &[&str] =
     &["image", "forcePullImage", "privileged", "parameters", "pullConfig", "network", "portMappings", "credential"];
 
-/// Reads `container`, if there is one, of an app that has these files fetched, and these secrets.
+/// Parses the optional `container` of an app with the given fetches and secrets.
 pub(super) fn read(problems: &mut Problems, app: &Object, fetch: &[Fetch], named: &Named) -> Container {
     if app.get("container").is_none() {
         return Container::default();
@@ -35,7 +35,7 @@ pub(super) fn read(problems: &mut Problems, app: &Object, fetch: &[Fetch], named
     container.check_known(problems, KNOWN);
     refused::check_container(problems, &container);
     let kind = container.word(problems, "type", &["DOCKER", "MESOS"]);
-    // One that says nothing of Docker is meant for the other, though Marathon's default is Docker.
+    // Without `type` and `docker`, assume `MESOS`, although Marathon's default is Docker.
     let is_meant = container.get("type").is_none() && container.get("docker").is_none();
     let mesos = kind == Some("MESOS") || is_meant;
     let volumes = volumes::read(problems, &container, mesos, fetch, named);
@@ -43,7 +43,7 @@ pub(super) fn read(problems: &mut Problems, app: &Object, fetch: &[Fetch], named
         if !mesos {
             problems.invalid(
                 &container.at("docker"),
-                "not defined: give 'docker.image', or the type 'MESOS' for a container without an image of its own",
+                "not defined: set 'docker.image', or use type 'MESOS' for a container without its own image",
             );
         }
         return Container { volumes, mesos, is_refused: !mesos, ..Container::default() };
@@ -69,7 +69,7 @@ pub(super) fn read(problems: &mut Problems, app: &Object, fetch: &[Fetch], named
     }
 }
 
-/// What `docker.privileged` is among the parameters.
+/// Returns the parameter that represents `docker.privileged`.
 pub(crate) fn privileged() -> (String, String) {
     ("privileged".to_owned(), "true".to_owned())
 }
@@ -82,7 +82,7 @@ fn parameters(problems: &mut Problems, docker: &Object) -> Vec<(String, String)>
         let value = parameter.required_text(problems, "value");
         let (Some(key), Some(value)) = (key, value) else { continue };
         if key == privileged().0 {
-            let error = "Docker parameter 'privileged' is not supported: say it by 'docker.privileged'";
+            let error = "Docker parameter 'privileged' is not supported: use 'docker.privileged'";
             problems.invalid(parameter.path(), error);
         } else if let Err(error) = model::protocol::check_parameter(key, value) {
             problems.invalid(parameter.path(), error.to_string());

@@ -1,4 +1,4 @@
-//! Nodes that are closed, and instances that are to move, as users ask for it.
+//! Parses cordon and rebalance requests.
 
 use super::Problems;
 use super::lock::{lasts, line, without_void};
@@ -6,10 +6,10 @@ use super::read::Object;
 use cluster::CordonTerms;
 use serde_json::{Map, Value};
 
-/// Reads the body of `PUT /v3/nodes/{node}/cordon`.
+/// Parses the body of `PUT /v3/nodes/{node}/cordon`.
 ///
 /// # Errors
-/// Everything that is wrong with it.
+/// Returns all validation errors.
 pub fn cordon(body: &Map<String, Value>) -> Result<CordonTerms, Problems> {
     let mut problems = Problems::default();
     let object = Object::root(body);
@@ -20,10 +20,10 @@ pub fn cordon(body: &Map<String, Value>) -> Result<CordonTerms, Problems> {
     without_void(problems, CordonTerms { drains, reason, for_ms })
 }
 
-/// Reads the body of `POST /v3/rebalance`: the ids of instances.
+/// Parses the instance IDs in the body of `POST /v3/rebalance`.
 ///
 /// # Errors
-/// Everything that is wrong with it.
+/// Returns all validation errors.
 pub fn moving(body: &Map<String, Value>) -> Result<Vec<String>, Problems> {
     let mut problems = Problems::default();
     let object = Object::root(body);

@@ -1,4 +1,4 @@
-//! Whose data are to be taken, as who wants it says it.
+//! Parses data snapshot requests.
 
 use super::Problems;
 use super::lock::without_void;
@@ -6,27 +6,27 @@ use super::read::Object;
 use cluster::{AppId, PathId};
 use serde_json::{Map, Value};
 
-/// So many snapshots of a name are kept where nobody says it, and at most.
+/// The default and maximum number of snapshots retained per name.
 const KEEP: u32 = 5;
 const KEEP_MAX: u64 = 1_000;
 
-/// What `POST /v3/data` asks for.
+/// A `POST /v3/data` request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DataWish {
-    /// Whose data.
+    /// The app to snapshot.
     pub app: AppId,
-    /// What the snapshot is called.
+    /// The snapshot's name.
     pub name: PathId,
-    /// Which instance's, by its id or that of its task.
+    /// The instance to snapshot, by instance or task ID.
     pub instance: Option<String>,
-    /// So many of this name are kept.
+    /// The number of snapshots with this name to retain.
     pub keep: u32,
 }
 
-/// Reads the body of `POST /v3/data`.
+/// Parses the body of `POST /v3/data`.
 ///
 /// # Errors
-/// Everything that is wrong with it.
+/// Returns all validation errors.
 pub fn data(body: &Map<String, Value>) -> Result<DataWish, Problems> {
     let mut problems = Problems::default();
     let object = Object::root(body);

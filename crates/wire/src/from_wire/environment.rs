@@ -1,4 +1,4 @@
-//! An environment, as who wants one asks for it.
+//! Parses preview environment requests.
 
 use super::Problems;
 use super::lock::{line, without_void};
@@ -11,25 +11,26 @@ use cluster::{AppId, AppSpec, ENVIRONMENT_MS_MAX, EnvironmentTerms, NoSnapshotNa
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
-/// What `PUT /v3/environments/{id}` asks for.
+/// A `PUT /v3/environments/{id}` request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EnvironmentWish {
-    /// What is said of it.
+    /// The environment's options.
     pub terms: EnvironmentTerms,
-    /// Copies of its base's apps, by their place there.
+    /// The apps to copy from the base, by their path in it.
     pub apps: BTreeMap<AppId, CopyWish>,
-    /// Copy all others as well.
+    /// Whether to copy all other apps too.
     pub full: bool,
-    /// Take over from deployments that hold one of the apps.
+    /// Whether to override deployments that have locked one of the apps.
     pub force: bool,
     /// What to do with the release commands of the copies.
     pub release: ReleaseMode,
 }
 
-/// Reads the body of `PUT /v3/environments/{id}`.
+/// Parses the body of `PUT /v3/environments/{id}`.
 ///
 /// # Errors
-/// Everything that is wrong with it; also what has no effect: who mistypes for how long has it for ever.
+/// Returns all validation errors. Fields with no effect are errors too, because a mistyped `ttl` would keep the
+/// environment forever.
 pub fn environment(body: &Map<String, Value>) -> Result<EnvironmentWish, Problems> {
     let mut problems = Problems::default();
     let object = Object::root(body);
@@ -42,7 +43,7 @@ pub fn environment(body: &Map<String, Value>) -> Result<EnvironmentWish, Problem
         .and_then(|it| PathId::parse(it).map_err(|error| problems.invalid("/base", error.to_string())).ok());
     let link = line(&mut problems, &object, "link");
     if !link.is_empty() && !link.starts_with("https://") && !link.starts_with("http://") {
-        problems.invalid("/link", "must be a URL, with http:// or https:// before it");
+        problems.invalid("/link", "must be a URL that starts with http:// or https://");
     }
     let for_ms = lasting(&mut problems, &object, "ttl", 1);
     let sleep_after_ms = lasting(&mut problems, &object, "sleepAfter", 0);
@@ -50,7 +51,7 @@ pub fn environment(body: &Map<String, Value>) -> Result<EnvironmentWish, Problem
     let (apps, full) = (apps(&mut problems, &object), object.boolean(&mut problems, "full").unwrap_or(false));
     if asleep.is_some() && (full || !apps.is_empty()) {
         problems
-            .invalid("/asleep", "is for what is there: leave 'apps' and 'full' out, what is changed is awake anyway");
+            .invalid("/asleep", "cannot be combined with 'apps' or 'full': changing an environment always resumes it");
     }
     let mut is_set = |name| object.boolean(&mut problems, name).unwrap_or(false);
     let release = match (is_set("allowBaseMigration"), is_set("skipRelease")) {
@@ -68,12 +69,12 @@ pub fn environment(body: &Map<String, Value>) -> Result<EnvironmentWish, Problem
     without_void(problems, wish)
 }
 
-/// For how long something is to be, at least `least_ms`.
+/// Parses a duration of at least `least_ms`.
 fn lasting(problems: &mut Problems, object: &Object, name: &str, least_ms: u64) -> Option<u64> {
     let typed = object.text(problems, name)?;
     let why = match time::parse_duration(typed).map(|it| it.as_millis()) {
         Ok(ms) if (u128::from(least_ms)..=u128::from(ENVIRONMENT_MS_MAX)).contains(&ms) => return Some(ms as u64),
-        Ok(_) => format!("must be a while, and at most 90d; it is '{typed}'"),
+        Ok(_) => format!("must be a positive duration of at most 90d; got '{typed}'"),
         Err(error) => error,
     };
     problems.invalid(&object.at(name), why);
@@ -89,7 +90,7 @@ fn apps(problems: &mut Problems, object: &Object) -> BTreeMap<AppId, CopyWish> {
         if let Ok(id) = id
             && apps.insert(id, wish).is_some()
         {
-            problems.invalid(&entries.at(name), "is given twice");
+            problems.invalid(&entries.at(name), "is specified twice");
         }
     }
     apps
@@ -112,7 +113,7 @@ fn copy(problems: &mut Problems, object: &Object) -> CopyWish {
     }
 }
 
-/// Notes where a copy could not be defined as it would be.
+/// Reports the limits that a copied app would exceed.
 pub fn check_copy(problems: &mut Problems, place: &str, copy: &AppSpec) {
     let mut part = Problems::default();
     limits::check_instances(&mut part, copy);

@@ -1,13 +1,13 @@
-//! Files that are there before an app starts: `fetch`, and `uris` in the old dialect.
+//! Parses the files to download before an app starts: `fetch`, or `uris` in the legacy format.
 
 use super::Problems;
 use super::read::Object;
 use cluster::Fetch;
 
 const KNOWN: &[&str] = &["uri", "extract", "executable", "cache", "destPath"];
-/// Longer ones Marathon does not take either.
+/// The same length limit as in Marathon.
 const BYTES_MAX: usize = 1024;
-/// What the old dialect unpacks.
+/// The extensions that the legacy format extracts.
 const ARCHIVES: &[&str] = &[".tgz", ".tar.gz", ".tbz2", ".tar.bz2", ".txz", ".tar.xz", ".zip", ".tar", ".gz"];
 
 /// Reads `fetch` and `uris` of an app.
@@ -59,7 +59,7 @@ fn fetch(problems: &mut Problems, object: &Object) -> Option<Fetch> {
     })
 }
 
-/// The name that a file has in the sandbox: the path that was given, or the last part of its URI's.
+/// Returns a file's name in the sandbox: its destination path, or the last segment of its URI.
 pub(super) fn name_of(fetch: &Fetch) -> &str {
     let of_uri = || {
         let path = fetch.uri.split(['?', '#']).next().unwrap_or_default();
@@ -68,7 +68,7 @@ pub(super) fn name_of(fetch: &Fetch) -> &str {
     fetch.dest_path.as_deref().map_or_else(of_uri, |it| it.strip_prefix("./").unwrap_or(it))
 }
 
-/// Whether nobody can say by which names its content is in the sandbox.
+/// Returns whether the file is extracted, so that its names in the sandbox are unknown.
 pub(super) fn is_unpacked(fetch: &Fetch) -> bool {
     let name = name_of(fetch).to_ascii_lowercase();
     fetch.extract && ARCHIVES.iter().any(|it| name.ends_with(it))
@@ -78,12 +78,12 @@ fn check_uri(problems: &mut Problems, path: &str, uri: &str) {
     let (scheme, rest) = uri.split_once("://").unwrap_or_default();
     let known = ["http", "https", "file"].iter().any(|it| scheme.eq_ignore_ascii_case(it));
     if uri.is_empty() || uri.len() > BYTES_MAX {
-        problems.invalid(path, format!("must have 1 to {BYTES_MAX} bytes"));
+        problems.invalid(path, format!("must be 1 to {BYTES_MAX} bytes long"));
     } else if uri.bytes().any(|it| it <= b' ' || it == 0x7f) {
         problems.invalid(path, "URI has invalid syntax: it must not contain spaces or control characters");
     } else if !known || rest.is_empty() {
-        problems.invalid(path, "must start with 'http://', 'https://' or 'file:///': agents fetch by these only");
+        problems.invalid(path, "must start with 'http://', 'https://' or 'file:///': agents support no other schemes");
     } else if scheme.eq_ignore_ascii_case("file") && !rest.starts_with('/') {
-        problems.invalid(path, "must name a file of the node: 'file:///path'");
+        problems.invalid(path, "must be an absolute path on the node: 'file:///path'");
     }
 }

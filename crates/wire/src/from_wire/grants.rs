@@ -1,13 +1,13 @@
-//! What nodes allow: an app that asks for more than any node of the cluster lets it have could never start.
+//! Rejects apps that need Docker options that no node allows, since they could never start.
 
 use super::Problems;
 use cluster::{AppSpec, Ask, State};
 
-/// Whether some node's operator allows all that an app asks of Docker; `place` is where the app stands in the input. A
-/// cluster without nodes allows what a node does whose operator has said nothing.
+/// Checks that some node allows all of an app's Docker options. `place` is the app's path in the input. A cluster
+/// without nodes uses the default allowlist.
 ///
 /// # Errors
-/// Every part that no node allows, or the app, where no node allows all of it.
+/// Reports each option that no node allows, or the whole app if no single node allows them all.
 pub fn check_granted(place: &str, spec: &AppSpec, state: &State) -> Result<(), Problems> {
     let asks: Vec<Ask> = spec.run.asks().collect();
     let allowed = |asks: &[Ask]| {
@@ -23,9 +23,9 @@ pub fn check_granted(place: &str, spec: &AppSpec, state: &State) -> Result<(), P
     let mut problems = Problems::default();
     for ask in asks.iter().filter(|it| !allowed(std::slice::from_ref(it))) {
         let reach =
-            if ask.is("privileged", "true") { "it would own the node" } else { "it reaches beyond the container" };
+            if ask.is("privileged", "true") { "it gives full control of the node" } else { "it weakens container isolation" };
         let why = format!(
-            "no node allows '{ask}': {reach}, so the operator of a node has to name it in 'parameters_allowed' of agent.toml"
+            "no node allows '{ask}': {reach}, so it must be listed in 'parameters_allowed' in a node's agent.toml"
         );
         problems.invalid(&format!("{place}{}", place_of(ask, spec)), why);
     }
@@ -33,13 +33,13 @@ pub fn check_granted(place: &str, spec: &AppSpec, state: &State) -> Result<(), P
         let all: Vec<String> = asks.iter().map(|it| format!("'{it}'")).collect();
         problems.invalid(
             &format!("{place}/container"),
-            format!("no node allows all of {} together: see 'parameters_allowed' of agent.toml", all.join(", ")),
+            format!("no single node allows all of {}: see 'parameters_allowed' in agent.toml", all.join(", ")),
         );
     }
     Err(problems)
 }
 
-/// Where an app has said what it asks for.
+/// Returns the path of the field that requests `ask`.
 fn place_of(ask: &Ask, spec: &AppSpec) -> String {
     match spec.run.parameters.iter().position(|(option, value)| ask.is(option, value)) {
         Some(n) if spec.run.parameters[n] == super::privileged() => "/container/docker/privileged".to_owned(),

@@ -1,4 +1,4 @@
-//! Groups: what a `POST` or `PUT` asks for, and the change that comes of it.
+//! Parses group `POST` and `PUT` requests.
 
 use super::read::Object;
 use super::seen::Seen;
@@ -8,25 +8,25 @@ use crate::time;
 use cluster::{AppId, AppSpec, GroupUpdate, PathId, Settings, Version};
 use serde_json::{Map, Value};
 
-/// What is asked of a group.
+/// A requested change to a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GroupChange {
-    /// This content.
+    /// Replaces the content.
     Put(GroupUpdate),
-    /// So many times the instances, parts per million.
+    /// Scales instance counts by a factor, in parts per million.
     Scale(u64),
-    /// What it was at this version.
+    /// Restores this version.
     Restore(Version),
 }
 
 const KNOWN: &[&str] = &["id", "apps", "groups", "dependencies", "scaleBy", "version", "enforceRole", "pods"];
-/// A slip of the finger must not take the cluster.
+/// Keeps a typo from exhausting the cluster.
 const SCALE_MAX: f64 = 100_000.0;
 
-/// Reads the path that a group's definition is for: its id, resolved from the path of the request.
+/// Resolves a group definition's ID against the request path.
 ///
 /// # Errors
-/// It is no path, or leads out of that of the request.
+/// Fails if the ID is invalid or outside the request path.
 pub fn group_path(base: &PathId, body: &Map<String, Value>) -> Result<PathId, Problems> {
     let mut problems = Problems::default();
     let object = Object::root(body);
@@ -44,7 +44,7 @@ pub fn group_path(base: &PathId, body: &Map<String, Value>) -> Result<PathId, Pr
         }
         Ok(path) => {
             problems
-                .invalid("/id", format!("must be '{base}', the group of this request, or inside it: '{path}' is not"));
+                .invalid("/id", format!("must be the request's group '{base}' or a path inside it; got '{path}'"));
             Err(problems)
         }
         Err(error) => {
@@ -54,11 +54,11 @@ pub fn group_path(base: &PathId, body: &Map<String, Value>) -> Result<PathId, Pr
     }
 }
 
-/// Reads what is asked of the group of this path (RAML `GroupUpdate`). `current` is the version that it has now:
-/// naming it beside other fields means nothing.
+/// Parses a change (RAML `GroupUpdate`) to the group at `path`. If `version` equals `current` and other fields are
+/// present, it is ignored.
 ///
 /// # Errors
-/// Everything that is wrong with it.
+/// Returns all validation errors.
 pub fn group(
     path: &PathId,
     body: &Map<String, Value>,
@@ -77,7 +77,8 @@ pub fn group(
         Some(Ok(version)) if version == current => {}
         Some(Ok(_)) => problems.invalid(
             "/",
-            "The 'version' field may only be combined with the 'id' field. (Other fields may stand beside the version that the group has now; it has another one.)",
+            "The 'version' field may only be combined with the 'id' field. (Other fields are allowed with the \
+             group's current version, but this is not the current version.)",
         ),
     }
     if let Some(factor) = scale {
@@ -88,7 +89,7 @@ pub fn group(
     }
     let n_apps = n_apps(body);
     if n_apps > APPS_MAX {
-        problems.invalid("/", format!("is too long: {n_apps} apps in it and in its groups, at most {APPS_MAX}"));
+        problems.invalid("/", format!("is too long: {n_apps} apps including subgroups, but the limit is {APPS_MAX}"));
         return Err(problems);
     }
     let update = content(&mut problems, &object, path, settings, true);
@@ -96,22 +97,22 @@ pub fn group(
     problems.into_result(GroupChange::Put(update))
 }
 
-/// False where there is too much of it.
+/// Returns false if the update exceeds the size limit.
 fn check_size(problems: &mut Problems, size: &mut limits::ChangeSize, update: &GroupUpdate) -> bool {
     update.apps.iter().flatten().all(|it| size.add(problems, it))
         && update.groups.iter().flatten().all(|it| check_size(problems, size, it))
 }
 
-/// How many apps a group has, at any depth.
+/// Counts a group's apps at any depth.
 fn n_apps(group: &Map<String, Value>) -> usize {
     let list = |name: &str| group.get(name).and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
     list("apps").len() + list("groups").iter().filter_map(Value::as_object).map(n_apps).sum::<usize>()
 }
 
-/// Reads a `PATCH` (RAML `GroupPartialUpdate`) of a group of this path.
+/// Parses a `PATCH` (RAML `GroupPartialUpdate`) of the group at `path`.
 ///
 /// # Errors
-/// Everything that is wrong with it.
+/// Returns all validation errors.
 pub fn group_patch(path: &PathId, body: &Map<String, Value>) -> Result<Vec<Warning>, Problems> {
     let mut problems = Problems::default();
     let object = Object::root(body);
@@ -127,7 +128,7 @@ fn enforce_role(problems: &mut Problems, object: &Object) {
     if object.boolean(problems, "enforceRole") == Some(true) {
         problems.invalid(
             &object.at("enforceRole"),
-            "there are no roles: leave it out, and hold apps to nodes by constraints on their attributes",
+            "role enforcement is not supported: omit it, and use constraints on node attributes to place apps",
         );
     }
 }
@@ -142,7 +143,7 @@ fn content(
     object.check_known(problems, KNOWN);
     enforce_role(problems, object);
     if !outermost && object.get("scaleBy").is_some() {
-        problems.invalid(&object.at("scaleBy"), "has a meaning for the group of the request only");
+        problems.invalid(&object.at("scaleBy"), "is only allowed on the request's top-level group");
     }
     let apps = object
         .objects(problems, "apps")
@@ -206,7 +207,7 @@ fn check_unique(problems: &mut Problems, object: &Object, apps: Option<&[AppSpec
     let (mut app_ids, mut group_ids) = (Seen::new(), Seen::new());
     for app in apps {
         if !app_ids.is_new(&app.id) {
-            problems.invalid(&object.at("apps"), format!("'{}' is given twice", app.id));
+            problems.invalid(&object.at("apps"), format!("'{}' is specified twice", app.id));
         }
         if paths.has(app.id.as_str()) {
             problems.invalid(
@@ -217,15 +218,15 @@ fn check_unique(problems: &mut Problems, object: &Object, apps: Option<&[AppSpec
     }
     for group in groups {
         if !group_ids.is_new(&group.id) {
-            problems.invalid(&object.at("groups"), format!("'{}' is given twice", group.id));
+            problems.invalid(&object.at("groups"), format!("'{}' is specified twice", group.id));
         }
     }
 }
 
-/// Whether apps of these definitions may be scaled by a factor: what their own limits say of their new numbers.
+/// Checks that scaling `apps` by a factor keeps each within its instance limit.
 ///
 /// # Errors
-/// Every app that may not.
+/// Reports every app that would exceed its limit.
 pub fn check_scaled<'a>(apps: impl Iterator<Item = &'a AppSpec>, factor_ppm: u64) -> Result<(), Problems> {
     let mut problems = Problems::default();
     for app in apps {
@@ -233,7 +234,7 @@ pub fn check_scaled<'a>(apps: impl Iterator<Item = &'a AppSpec>, factor_ppm: u64
         let max = limits::instances_max(app);
         if instances > u128::from(max) {
             problems
-                .invalid("/scaleBy", format!("would give app '{}' {instances} instances: it may have {max}", app.id));
+                .invalid("/scaleBy", format!("would scale app '{}' to {instances} instances, but its limit is {max}", app.id));
         }
     }
     if problems.is_empty() { Ok(()) } else { Err(problems) }

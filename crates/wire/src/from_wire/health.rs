@@ -1,4 +1,4 @@
-//! Health checks.
+//! Parses health checks.
 
 use super::Problems;
 use super::limits::SECONDS_MAX;
@@ -56,7 +56,7 @@ fn check(problems: &mut Problems, object: &Object, ports: &[PortSpec]) -> Option
         delay_ms: seconds(problems, "delaySeconds", 0, 15),
     };
     if check.ipv6 && matches!(check.kind, HealthKind::Command { .. }) {
-        problems.invalid(&object.at("ipProtocol"), "is for checks over the network");
+        problems.invalid(&object.at("ipProtocol"), "only applies to network checks");
     }
     if object.get("timeoutSeconds").is_some() && check.timeout_ms > check.interval_ms {
         problems.odd(&object.at("timeoutSeconds"), "is longer than intervalSeconds: a slow probe delays the next one");
@@ -78,7 +78,7 @@ fn kind(problems: &mut Problems, object: &Object, protocol: &str, ports: &[PortS
         return Some(HealthKind::Command { value: value?.to_owned() });
     }
     if ignore_1xx && !matches!(protocol, "HTTP" | "HTTPS") {
-        problems.invalid(&object.at("ignoreHttp1xx"), "is for checks of protocol HTTP or HTTPS only");
+        problems.invalid(&object.at("ignoreHttp1xx"), "only applies to HTTP and HTTPS checks");
     }
     let port = port(problems, object, ports)?;
     if protocol.ends_with("TCP") {
@@ -88,7 +88,7 @@ fn kind(problems: &mut Problems, object: &Object, protocol: &str, ports: &[PortS
     Some(HealthKind::Http { path, port, tls: protocol.ends_with("HTTPS"), ignore_1xx })
 }
 
-/// `path` of a check by HTTP; `/` by default.
+/// Parses the `path` of an HTTP check, which defaults to `/`.
 pub(super) fn path(problems: &mut Problems, object: &Object) -> String {
     let path = object.text(problems, "path").unwrap_or("/");
     if path.bytes().any(|it| it <= b' ' || it == 0x7f) {

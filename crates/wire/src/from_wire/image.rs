@@ -3,28 +3,28 @@
 use super::Problems;
 use super::read::{Object, text};
 
-/// Longer references are no references.
+/// Length limit for an image reference.
 const IMAGE_BYTES_MAX: usize = 1024;
 
-/// Reads a field that names an image.
+/// Parses a field that holds an image reference.
 pub(super) fn read(problems: &mut Problems, object: &Object, name: &str) -> String {
     if object.get(name).is_none() {
         problems.shape(&object.at(name), "error.path.missing");
     }
-    // References have a limit of their own, below.
+    // `is_image` enforces the length limit.
     let image = object.get(name).and_then(|it| text(problems, it, &object.at(name), usize::MAX)).unwrap_or("unread");
     if image.is_empty() {
         problems.invalid(&object.at(name), "must not be empty");
     } else if !is_image(image) {
         problems.invalid(
             &object.at(name),
-            "is not an image reference: '[registry/]name[:tag][@digest]', the name in lower case",
+            "is not an image reference: expected '[registry/]name[:tag][@digest]' with a lowercase name",
         );
     }
     image.to_owned()
 }
 
-/// Whether a text is an image reference (the grammar of `distribution/reference`).
+/// Returns whether `image` matches the `distribution/reference` grammar.
 pub(super) fn is_image(image: &str) -> bool {
     if image.len() > IMAGE_BYTES_MAX {
         return false;
@@ -36,8 +36,8 @@ pub(super) fn is_image(image: &str) -> bool {
         None => (name, None),
     };
     let mut components: Vec<&str> = path.split('/').collect();
-    // Newer engines take one in upper case for a host as well, and older ones for nothing: policies would not know whose
-    // registry that is.
+    // Newer Docker versions also treat an uppercase first component as a host, but older ones do not. Reject it,
+    // because policies could not determine the registry.
     let first_is_host = components.len() > 1 && (components[0].contains(['.', ':']) || components[0] == "localhost");
     let host = first_is_host.then(|| components.remove(0));
     host.is_none_or(is_host)
@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn image_references_are_told_from_other_texts() {
+    fn validates_image_references() {
         for image in [
             "nginx",
             "nginx:1.25",

@@ -1,4 +1,4 @@
-//! Amounts and texts with bounds: resources, environment, labels.
+//! Parses bounded values: resources, environment variables and labels.
 
 use super::read::Object;
 use super::secrets::Named;
@@ -9,14 +9,14 @@ use cluster::{AppSpec, Resources, Volume};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// No time span is longer: one year, seconds.
+/// The longest duration in seconds: one year.
 pub(super) const SECONDS_MAX: u64 = 31_536_000;
 
-/// An app with this label never has two instances at once.
+/// An app with this label never runs two instances at the same time.
 const SINGLE_INSTANCE: &str = "MARATHON_SINGLE_INSTANCE_APP";
-/// Marathon's own minimum is 0.001.
+/// The maximum for `cpus`. The minimum is 0.001, as in Marathon.
 const CPUS_MAX: f64 = 4096.0;
-/// Docker starts no container with less memory.
+/// Docker's minimum memory limit.
 const MEM_MIN_MIB: f64 = 6.0;
 /// One PiB: larger than any node.
 pub(super) const MIB_MAX: f64 = 1_073_741_824.0;
@@ -30,7 +30,7 @@ pub(super) fn resources(problems: &mut Problems, object: &Object) -> Resources {
     if mem < MEM_MIN_MIB {
         problems.invalid(
             &object.at("mem"),
-            format!("must be {MEM_MIN_MIB} (MiB) or more: Docker starts no container with less"),
+            format!("must be at least {MEM_MIN_MIB} (MiB), Docker's minimum"),
         );
     }
     Resources {
@@ -40,10 +40,10 @@ pub(super) fn resources(problems: &mut Problems, object: &Object) -> Resources {
     }
 }
 
-/// Variables with their values, and those that are secrets, with the secrets' names.
+/// Plain variables with their values, and secret variables with their secret names.
 pub(super) type Environment = (BTreeMap<String, String>, BTreeMap<String, String>);
 
-/// `env`: names and values that a process can be given.
+/// Parses `env`, allowing any name that a process can be given.
 pub(super) fn environment(problems: &mut Problems, object: &Object, secrets: &Named) -> Environment {
     environment_as(problems, object, ("env", secrets), |name| {
         let known = !name.is_empty() && !name.contains('=');
@@ -51,9 +51,9 @@ pub(super) fn environment(problems: &mut Problems, object: &Object, secrets: &Na
     })
 }
 
-/// `environment` of pods and their containers: names as shells know them (RAML `EnvVars`).
+/// Parses the `environment` of pods and their containers, which requires shell-style names (RAML `EnvVars`).
 pub(super) fn strict_environment(problems: &mut Problems, object: &Object, secrets: &Named) -> Environment {
-    /// As RAML has it: a first character and up to 253 more.
+    /// The RAML limit: a first character and up to 253 more.
     const NAME_CHARS_MAX: usize = 254;
     environment_as(problems, object, ("environment", secrets), |name| {
         let inner = |it: u8| it.is_ascii_alphanumeric() || it == b'_';
@@ -92,19 +92,19 @@ fn environment_as(
     (env, secret_env)
 }
 
-/// A map of labels under this name.
+/// Parses the label map in field `name`.
 pub(super) fn labels(problems: &mut Problems, object: &Object, name: &str) -> BTreeMap<String, String> {
     let labels = object.text_map(problems, name).unwrap_or_default();
     check_sizes(problems, &object.at(name), &labels);
     labels
 }
 
-/// How many instances an app may have.
+/// Returns an app's instance limit.
 pub(super) fn instances_max(spec: &AppSpec) -> u64 {
     if is_single(spec) || has_exclusive_volume(spec) { 1 } else { INSTANCES_MAX }
 }
 
-/// Refuses what would break the promise of the single-instance label, or mount a volume twice.
+/// Rejects settings that would violate the single-instance label or mount an exclusive volume twice.
 pub(super) fn check_instances(problems: &mut Problems, spec: &AppSpec) {
     let upgrade = spec.policy.upgrade;
     if is_single(spec) && (upgrade.min_health_ppm != 0 || upgrade.max_over_ppm != 0) {
@@ -135,27 +135,28 @@ fn has_exclusive_volume(spec: &AppSpec) -> bool {
     spec.run.volumes.iter().any(|it| matches!(it, Volume::External(it) if !it.shared))
 }
 
-/// Refuses a definition that is too long as a whole: it could not be sent to an agent at once.
+/// Rejects a definition that is too large to send to an agent in one message.
 pub(super) fn check_definition(problems: &mut Problems, spec: &AppSpec) {
     let bytes = definition_bytes(spec);
     if bytes > DEFINITION_BYTES_MAX {
-        problems.invalid("/", format!("the definition is too long: {bytes} bytes, at most {DEFINITION_BYTES_MAX}"));
+        problems.invalid("/", format!("the definition is too long: {bytes} bytes, but the limit is {DEFINITION_BYTES_MAX}"));
     }
 }
 
-/// How long the definitions of a change are together: they are one entry of the log.
+/// The total size of a change's definitions, which must fit in one log entry.
 #[derive(Debug, Default)]
 pub struct ChangeSize(usize);
 
 impl ChangeSize {
-    /// Counts a definition, and refuses one that is too many. False: nobody need look at the next ones.
+    /// Adds a definition. Reports an error and returns false once the limit is exceeded.
     pub fn add(&mut self, problems: &mut Problems, spec: &AppSpec) -> bool {
         self.0 += definition_bytes(spec);
         let fits = self.0 <= CHANGE_BYTES_MAX;
         if !fits {
             problems.invalid(
                 "/",
-                format!("the change is too long: its definitions have more than {CHANGE_BYTES_MAX} bytes together; make it in parts"),
+                format!("the change is too long: its definitions exceed {CHANGE_BYTES_MAX} bytes in total; split it \
+                         into smaller requests"),
             );
         }
         fits
@@ -167,10 +168,10 @@ fn check_sizes(problems: &mut Problems, path: &str, map: &BTreeMap<String, Strin
         let bytes = key.len() + value.len();
         let short: String = key.chars().take(64).collect();
         problems
-            .invalid(&format!("{path}/{short}"), format!("is too long: {bytes} bytes, at most {LONG_TEXT_BYTES_MAX}"));
+            .invalid(&format!("{path}/{short}"), format!("is too long: {bytes} bytes, but the limit is {LONG_TEXT_BYTES_MAX}"));
     }
     let bytes: usize = map.iter().map(|(key, value)| key.len() + value.len()).sum();
     if bytes > MAP_BYTES_MAX {
-        problems.invalid(path, format!("is too long: {bytes} bytes in all, at most {MAP_BYTES_MAX}"));
+        problems.invalid(path, format!("is too long: {bytes} bytes in total, but the limit is {MAP_BYTES_MAX}"));
     }
 }

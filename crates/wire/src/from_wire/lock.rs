@@ -1,4 +1,5 @@
-//! Locks, pins and rollbacks as users ask for them. Unknown fields are refused: who mistypes for how long holds others up.
+//! Parses lock, pin and rollback requests. Unknown fields are errors, because a mistyped duration would block other
+//! users.
 
 use super::Problems;
 use super::read::Object;
@@ -6,30 +7,30 @@ use crate::time;
 use cluster::{LOCK_MS_MAX, LOCK_TEXT_BYTES_MAX, LockTerms, PathId, Version};
 use serde_json::{Map, Value};
 
-/// What `POST /v3/locks` asks for.
+/// A `POST /v3/locks` request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Locking {
-    /// On what.
+    /// The path to lock.
     pub path: PathId,
     /// Whether it is a pin.
     pub pins: bool,
-    /// Why, and for how long.
+    /// The reason and duration.
     pub terms: LockTerms,
 }
 
-/// What `POST /v3/apps/{id}/rollback` asks for.
+/// A `POST /v3/apps/{id}/rollback` request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GoingBack {
-    /// To which version; absent: to the last one that went well.
+    /// The target version. Defaults to the last successful one.
     pub to: Option<Version>,
-    /// How the app is pinned there, if it is.
+    /// The pin to place on that version, if any.
     pub pin: Option<LockTerms>,
 }
 
-/// Reads the body of `POST /v3/locks`.
+/// Parses the body of `POST /v3/locks`.
 ///
 /// # Errors
-/// Everything that is wrong with it.
+/// Returns all validation errors.
 pub fn lock(body: &Map<String, Value>) -> Result<Locking, Problems> {
     let mut problems = Problems::default();
     let object = Object::root(body);
@@ -43,10 +44,10 @@ pub fn lock(body: &Map<String, Value>) -> Result<Locking, Problems> {
     without_void(problems, locking)
 }
 
-/// Reads the body of `POST /v3/apps/{id}/rollback`.
+/// Parses the body of `POST /v3/apps/{id}/rollback`.
 ///
 /// # Errors
-/// Everything that is wrong with it.
+/// Returns all validation errors.
 pub fn going_back(body: &Map<String, Value>) -> Result<GoingBack, Problems> {
     let mut problems = Problems::default();
     let object = Object::root(body);
@@ -54,14 +55,14 @@ pub fn going_back(body: &Map<String, Value>) -> Result<GoingBack, Problems> {
     let to = object.text(&mut problems, "to").and_then(|it| {
         let version = time::parse(it);
         if version.is_none() {
-            problems.invalid("/to", format!("must be a version such as 2026-11-21T08:00:00.000Z, it is '{it}'"));
+            problems.invalid("/to", format!("must be a version such as 2026-11-21T08:00:00.000Z; got '{it}'"));
         }
         version
     });
     let pins = object.boolean(&mut problems, "pin").unwrap_or(true);
     let terms = terms(&mut problems, &object);
     if !pins && terms != LockTerms::default() {
-        problems.invalid("/pin", "must not be false where it is said why, or for how long");
+        problems.invalid("/pin", "must not be false when 'reason', 'link' or 'for' is set");
     }
     without_void(problems, GoingBack { to, pin: pins.then_some(terms) })
 }
@@ -69,16 +70,16 @@ pub fn going_back(body: &Map<String, Value>) -> Result<GoingBack, Problems> {
 fn terms(problems: &mut Problems, object: &Object<'_>) -> LockTerms {
     let [reason, link] = ["reason", "link"].map(|it| line(problems, object, it));
     if !link.is_empty() && !link.starts_with("https://") && !link.starts_with("http://") {
-        problems.invalid(&object.at("link"), "must be a URL, with http:// or https:// before it");
+        problems.invalid(&object.at("link"), "must be a URL that starts with http:// or https://");
     }
     LockTerms { reason, link, for_ms: lasts(problems, object) }
 }
 
-/// A line of text that others read.
+/// Parses a single line of user-visible text.
 pub(super) fn line(problems: &mut Problems, object: &Object<'_>, name: &str) -> String {
     let text = object.text(problems, name).unwrap_or_default().trim();
     if text.len() > LOCK_TEXT_BYTES_MAX {
-        let error = format!("is too long: {} bytes, at most {LOCK_TEXT_BYTES_MAX}", text.len());
+        let error = format!("is too long: {} bytes, but the limit is {LOCK_TEXT_BYTES_MAX}", text.len());
         problems.invalid(&object.at(name), error);
     } else if text.chars().any(char::is_control) {
         problems.invalid(&object.at(name), "must be one line of text");
@@ -86,12 +87,12 @@ pub(super) fn line(problems: &mut Problems, object: &Object<'_>, name: &str) -> 
     text.to_owned()
 }
 
-/// For how long something holds, milliseconds; absent: nobody says.
+/// Parses the optional `for` duration, in milliseconds.
 pub(super) fn lasts(problems: &mut Problems, object: &Object<'_>) -> Option<u64> {
     object.text(problems, "for").and_then(|it| match time::parse_duration(it) {
         Ok(lasts) if (1..=u128::from(LOCK_MS_MAX)).contains(&lasts.as_millis()) => Some(lasts.as_millis() as u64),
         Ok(_) => {
-            problems.invalid(&object.at("for"), format!("must be a while, and at most a week; it is '{it}'"));
+            problems.invalid(&object.at("for"), format!("must be a positive duration of at most a week; got '{it}'"));
             None
         }
         Err(error) => {
@@ -101,7 +102,7 @@ pub(super) fn lasts(problems: &mut Problems, object: &Object<'_>) -> Option<u64>
     })
 }
 
-/// What was read, unless something in it has no effect.
+/// Returns `read`, treating fields that have no effect as errors.
 pub(super) fn without_void<T>(problems: Problems, read: T) -> Result<T, Problems> {
     let (read, warnings) = problems.into_result(read)?;
     let void = Problems::of_void(&warnings);

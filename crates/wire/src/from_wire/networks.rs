@@ -1,4 +1,4 @@
-//! How an app is attached: `networks`, or in the old dialect `container.docker.network` and `ipAddress`.
+//! Parses an app's network: `networks`, or the legacy `container.docker.network` and `ipAddress`.
 
 use super::Problems;
 use super::limits::labels;
@@ -7,10 +7,10 @@ use cluster::Network;
 
 const NAME_BYTES_MAX: usize = 63;
 
-/// The network that an app asks for, and the part of `ipAddress` that asks for ports.
+/// An app's network, with the ports requested through `ipAddress`.
 pub(super) struct Asked<'a> {
     pub(super) network: Network,
-    /// `ipAddress.discovery.ports`, where they count.
+    /// `ipAddress.discovery.ports`, if they apply.
     pub(super) discovery: Vec<Object<'a>>,
 }
 
@@ -29,15 +29,16 @@ pub(super) fn read<'a>(
     let address = app.object(problems, "ipAddress");
     if let Some(first) = networks.first() {
         if let Some((path, _)) = &legacy {
-            problems.invalid(path, "must not be given together with 'networks'");
+            problems.invalid(path, "cannot be combined with 'networks'");
         }
         if let Some(address) = &address {
-            problems.invalid(address.path(), "must not be given together with 'networks'");
+            problems.invalid(address.path(), "cannot be combined with 'networks'");
         }
         if networks.len() > 1 {
             problems.invalid(
                 &app.at("networks"),
-                "must be one network: may only specify a single container network when using the Docker container engine, as all apps here do",
+                "must be one network: may only specify a single container network when using the Docker container \
+                 engine, which all Ekiden apps use",
             );
         }
         return Asked { network: declared(problems, first), discovery: Vec::new() };
@@ -45,7 +46,7 @@ pub(super) fn read<'a>(
     let network = match (legacy, &address) {
         (Some((path, "USER")), None) => {
             problems
-                .invalid(&path, "the network of type USER must be named: give 'ipAddress.networkName', or 'networks'");
+                .invalid(&path, "the network of type USER must be named: set 'ipAddress.networkName', or use 'networks'");
             Network::Bridge
         }
         (Some((path, "NONE")), _) => {
@@ -55,7 +56,7 @@ pub(super) fn read<'a>(
         (Some((_, "USER")) | None, Some(address)) => return by_address(problems, app, container, address),
         (Some((_, word)), address) => {
             if let Some(address) = address {
-                problems.void(address.path(), format!("has no effect beside the Docker network {word}"));
+                problems.void(address.path(), format!("has no effect with the Docker network {word}"));
             }
             if word == "BRIDGE" { Network::Bridge } else { Network::Host }
         }
@@ -74,15 +75,15 @@ fn declared(problems: &mut Problems, network: &Object) -> Network {
         return Network::Container { name: named(problems, &network.at("name"), name), labels };
     }
     if name.is_some() {
-        problems.invalid(&network.at("name"), format!("must be absent for a network of mode '{mode}'"));
+        problems.invalid(&network.at("name"), format!("must be omitted for a network of mode '{mode}'"));
     }
     if !labels.is_empty() {
-        problems.invalid(&network.at("labels"), format!("must be absent for a network of mode '{mode}'"));
+        problems.invalid(&network.at("labels"), format!("must be omitted for a network of mode '{mode}'"));
     }
     if mode == "host" { Network::Host } else { Network::Bridge }
 }
 
-/// The network that `ipAddress` asks for.
+/// Parses the network from `ipAddress`.
 fn by_address<'a>(
     problems: &mut Problems,
     app: &Object<'a>,
@@ -91,11 +92,11 @@ fn by_address<'a>(
 ) -> Asked<'a> {
     address.check_known(problems, &["discovery", "groups", "labels", "networkName", "name"]);
     if address.texts(problems, "groups").is_some_and(|it| !it.is_empty()) {
-        problems.invalid(&address.at("groups"), "Docker's networks have no groups: use a network of its own for each");
+        problems.invalid(&address.at("groups"), "Docker networks do not support groups: use a separate network for each group");
     }
     for ports in ["ports", "portDefinitions"] {
         if app.array(&mut Problems::default(), ports).is_some_and(|it| !it.is_empty()) {
-            problems.invalid(&app.at(ports), "must not be given together with 'ipAddress'");
+            problems.invalid(&app.at(ports), "cannot be combined with 'ipAddress'");
         }
     }
     let name = address.text(problems, "networkName").or_else(|| address.text(problems, "name"));
@@ -112,12 +113,13 @@ fn by_address<'a>(
         Some(kind) => !kind.eq_ignore_ascii_case("MESOS"),
     });
     if is_docker && !discovery.is_empty() {
-        problems.invalid(&address.at("discovery"), "is not for Docker containers: use 'container.portMappings'");
+        problems.invalid(&address.at("discovery"), "is not supported for Docker containers: use 'container.portMappings'");
     }
     Asked { network: Network::Container { name, labels }, discovery }
 }
 
-/// `^[a-z0-9]([-a-z0-9_]*[a-z0-9])?$` (RAML `NetworkName`), and none of Docker's own.
+/// Validates a name against `^[a-z0-9]([-a-z0-9_]*[a-z0-9])?$` (RAML `NetworkName`) and rejects Docker's built-in
+/// names.
 fn named(problems: &mut Problems, path: &str, name: Option<&str>) -> String {
     let Some(name) = name else {
         problems.invalid(path, "Network name must be specified when container network is selected.");
@@ -135,10 +137,11 @@ fn named(problems: &mut Problems, path: &str, name: Option<&str>) -> String {
         "host" | "default" | "none" => {
             problems.invalid(
                 path,
-                format!("'{name}' is no network of containers in Docker: use mode 'host' or 'container/bridge'"),
+                format!("'{name}' is reserved by Docker and is not a container network: use mode 'host' or \
+                         'container/bridge'"),
             );
         }
-        "bridge" => problems.invalid(path, "for Docker's own bridge use mode 'container/bridge'"),
+        "bridge" => problems.invalid(path, "for Docker's default bridge, use mode 'container/bridge'"),
         _ => {}
     }
     name.to_owned()

@@ -1,4 +1,4 @@
-//! `POST /v3/deploy`: what apps shall be, how long that may take, and where it comes from.
+//! Parses `POST /v3/deploy`: the desired apps, the deadline and the provenance.
 
 use super::read::Object;
 use super::seen::Seen;
@@ -7,49 +7,49 @@ use crate::words::clip;
 use cluster::{AppId, Build, Commit, Provenance, Terms};
 use serde_json::{Map, Value, json};
 
-/// What is asked for.
+/// A deploy request.
 #[derive(Clone, Debug, Default)]
 pub struct Wishes {
-    /// What each app shall be; none is there twice.
+    /// The change to each app. IDs are unique.
     pub apps: Vec<(AppId, Wish)>,
-    /// Take over from deployments that hold one of them.
+    /// Whether to override deployments that have locked one of the apps.
     pub force: bool,
-    /// How it is to be carried out, and where it comes from.
+    /// Deployment options and provenance.
     pub terms: Terms,
-    /// What their images' names stand for is looked up again.
+    /// Whether to resolve image names to digests again.
     pub refresh: bool,
-    /// It is to be done only as it was planned under this name.
+    /// If set, the deploy must match the plan with this ID.
     pub plan: Option<String>,
 }
 
-/// What an app shall be.
+/// A requested change to one app.
 #[derive(Clone, Debug)]
 pub enum Wish {
-    /// This, whole; or one of its versions.
+    /// A complete definition, or a reference to an earlier version.
     Whole(Map<String, Value>),
-    /// What it is, with this merge patch (RFC 7396).
+    /// A merge patch (RFC 7396) for the current definition.
     Patch(Map<String, Value>),
 }
 
 const KNOWN: &[&str] =
     &["apps", "force", "comment", "deadline", "rollback", "git", "ci", "plan", "refresh", "release", "environment"];
-/// What stands beside a patch.
+/// The fields allowed in a patch item.
 const OF_PATCH: &[&str] = &["id", "version", "set", "image"];
 
-/// A comment is cut to so many bytes.
+/// Comments are truncated to this length.
 const COMMENT_BYTES_MAX: usize = 1024;
-/// An address is cut to so many bytes.
+/// URLs are truncated to this length.
 const URL_BYTES_MAX: usize = 1024;
-/// What else is told of a commit or a build is cut to so many bytes each.
+/// Other commit and build metadata is truncated to this length.
 const FACT_BYTES_MAX: usize = 256;
 
-/// Nobody waits longer for progress: 30 days.
+/// The longest progress deadline: 30 days.
 const DEADLINE_MAX_S: u64 = 30 * 24 * 60 * 60;
 
-/// Reads what is asked for.
+/// Parses a deploy request.
 ///
 /// # Errors
-/// Everything that is wrong with it, but for the definitions: they are read where it is known what is there.
+/// Returns all validation errors except those in app definitions, which are parsed later against the cluster state.
 pub fn order(body: &Map<String, Value>) -> Result<(Wishes, Vec<Warning>), Problems> {
     let mut problems = Problems::default();
     let object = Object::root(body);
@@ -80,13 +80,13 @@ fn apps(problems: &mut Problems, object: &Object) -> Vec<(AppId, Wish)> {
     }
     let items = object.objects(problems, "apps");
     if items.as_ref().is_some_and(Vec::is_empty) && problems.is_empty() {
-        problems.invalid("/apps", "must name an app at least");
+        problems.invalid("/apps", "must contain at least one app");
     }
     for item in items.unwrap_or_default() {
         match super::app_id(item.map()) {
             Err(part) => problems.absorb(item.path(), part),
             Ok(id) if !seen.is_new(id.clone()) => {
-                problems.invalid(&item.at("id"), format!("'{id}' is given twice"));
+                problems.invalid(&item.at("id"), format!("'{id}' is specified twice"));
             }
             Ok(id) => apps.push((id, wish(problems, &item))),
         }
@@ -94,13 +94,13 @@ fn apps(problems: &mut Problems, object: &Object) -> Vec<(AppId, Wish)> {
     apps
 }
 
-/// A patch is known by its `set`, or by an `image` beside the id: no definition has such fields.
+/// An item is a patch if it has `set` or a top-level `image`, which no definition has.
 fn wish(problems: &mut Problems, item: &Object) -> Wish {
     if item.get("set").is_none() && item.get("image").is_none() {
         return Wish::Whole(item.map().clone());
     }
     for (name, _) in item.fields().filter(|(name, value)| !value.is_null() && !OF_PATCH.contains(&name.as_str())) {
-        problems.invalid(&item.at(name), "a definition is whole, or a patch: move this into 'set'");
+        problems.invalid(&item.at(name), "cannot mix a patch with a full definition: move this field into 'set'");
     }
     let set = item.object(problems, "set");
     let mut patch = set.as_ref().map(|it| it.map().clone()).unwrap_or_default();
@@ -112,7 +112,7 @@ fn wish(problems: &mut Problems, item: &Object) -> Wish {
             Some(Value::Object(docker)) if !docker.contains_key("image") => {
                 docker.insert("image".to_owned(), image.into());
             }
-            _ => problems.invalid(&item.at("image"), "is 'container.docker.image' in short: give one of them"),
+            _ => problems.invalid(&item.at("image"), "is shorthand for 'container.docker.image': specify only one of them"),
         }
     }
     if let Some(version) = item.get("version") {
@@ -121,7 +121,7 @@ fn wish(problems: &mut Problems, item: &Object) -> Wish {
     Wish::Patch(patch)
 }
 
-/// A number of seconds, or a time such as `10m`; 0 waits for ever.
+/// Parses seconds or a duration such as `10m`. 0 disables the deadline.
 fn deadline_ms(problems: &mut Problems, object: &Object) -> Option<u64> {
     let seconds = match object.get("deadline")? {
         Value::String(text) => seconds(text),
@@ -130,12 +130,12 @@ fn deadline_ms(problems: &mut Problems, object: &Object) -> Option<u64> {
     };
     let deadline_ms = seconds.filter(|it| *it <= DEADLINE_MAX_S).map(|it| it * 1000);
     if deadline_ms.is_none() {
-        problems.invalid(&object.at("deadline"), "must be a time such as 30s, 10m or 2h, at most 30d; 0 is none");
+        problems.invalid(&object.at("deadline"), "must be a duration such as 30s, 10m or 2h, at most 30d, or 0 for no deadline");
     }
     deadline_ms
 }
 
-/// A time such as `90s`, `10m`, `2h`, `1d`, or a number of seconds.
+/// Parses a duration such as `90s`, `10m`, `2h` or `1d`, or a number of seconds.
 pub fn seconds(text: &str) -> Option<u64> {
     let number = text.trim_end_matches(|it: char| it.is_ascii_alphabetic());
     let unit_s = match &text[number.len()..] {
@@ -161,8 +161,8 @@ pub(super) fn build(problems: &mut Problems, object: &Object) -> Build {
     Build { url, build: fact("build"), actor: fact("actor") }
 }
 
-/// The first line of a text, or a number, for people. What is too long is cut: nobody's deployment fails for a commit
-/// with a long subject.
+/// Parses informational metadata: a number or the first line of a string. Truncates long values, so that a long commit
+/// subject cannot fail a deployment.
 fn told(problems: &mut Problems, object: &Object, name: &str, bytes_max: usize) -> String {
     let text = match object.get(name) {
         None => return String::new(),
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn an_image_is_a_short_patch() {
+    fn image_is_shorthand_for_patch() {
         let long = json!({ "container": { "docker": { "image": "x:2" } } });
         for item in [
             json!({ "id": "/a", "set": long }),
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_meant_is_refused_at_its_place() {
+    fn reports_errors_at_field_path() {
         for (body, path) in [
             (json!({}), "/apps"),
             (json!({ "apps": [] }), "/apps"),
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_told_of_a_build_is_cut_and_never_in_the_way() {
+    fn truncates_build_metadata() {
         let long = "x".repeat(5_000);
         let git = json!({ "sha": long, "branch": long, "subject": "one\ntwo", "pr": 7, "repo": long });
         let ci = json!({ "url": long, "build": long, "actor": long });
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn deadlines_are_times_as_people_write_them() {
+    fn parses_deadline_durations() {
         for (given, ms) in [
             (json!("10m"), 600_000),
             (json!(30), 30_000),

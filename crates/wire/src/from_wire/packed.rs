@@ -1,4 +1,4 @@
-//! What is kept for people alone: packed, for nothing is decided by it.
+//! Compresses stored data that is only displayed and never affects decisions.
 
 use flate2::Compression;
 use flate2::read::DeflateDecoder;
@@ -7,18 +7,18 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::io::{Read as _, Write as _};
 
-/// What was packed has no more bytes: whoever reads it knows what may come.
+/// Limit on the decompressed size.
 const UNPACKED_BYTES_MAX: u64 = 16 * cluster::RELEASE_BYTES_MAX as u64;
 
-/// Packs it.
+/// Serializes and compresses a value.
 pub(super) fn pack(it: &impl Serialize) -> Vec<u8> {
     let mut packer = DeflateEncoder::new(Vec::new(), Compression::default());
-    // Nothing can fail that is written to memory.
+    // Writing to memory cannot fail.
     let text = serde_json::to_vec(it).unwrap_or_default();
     packer.write_all(&text).and_then(|()| packer.finish()).unwrap_or_default()
 }
 
-/// What was packed; nothing of what cannot be read.
+/// Reverses `pack`. Returns `None` if the data is invalid.
 pub(super) fn unpack<T: DeserializeOwned>(packed: &[u8]) -> Option<T> {
     let mut text = Vec::new();
     DeflateDecoder::new(packed).take(UNPACKED_BYTES_MAX).read_to_end(&mut text).ok()?;

@@ -1,11 +1,11 @@
-//! Dependencies: paths of apps and groups.
+//! Parses dependencies on apps and groups.
 
 use super::Problems;
 use super::read::Object;
 use super::seen::Seen;
 use cluster::{IdError, PathId};
 
-/// Reads `dependencies` of an app or a group of this path.
+/// Parses the `dependencies` of the app or group at `own`.
 pub(super) fn dependencies(problems: &mut Problems, object: &Object, own: &PathId) -> Option<Vec<PathId>> {
     let texts = object.texts(problems, "dependencies")?;
     let (mut paths, mut seen) = (Vec::new(), Seen::new());
@@ -15,7 +15,7 @@ pub(super) fn dependencies(problems: &mut Problems, object: &Object, own: &PathI
             Ok(path) if path.is_root() || path == *own => {
                 problems.invalid(&at, "must be the path of another app or group");
             }
-            Ok(path) if !seen.is_new(path.clone()) => problems.invalid(&at, format!("'{path}' is given twice")),
+            Ok(path) if !seen.is_new(path.clone()) => problems.invalid(&at, format!("'{path}' is specified twice")),
             Ok(path) => paths.push(path),
             Err(error) => problems.invalid(&at, error.to_string()),
         }
@@ -23,8 +23,8 @@ pub(super) fn dependencies(problems: &mut Problems, object: &Object, own: &PathI
     Some(paths)
 }
 
-/// A path that starts with `..` leads from the path of whose it is, as in Marathon: `../db` is its neighbour. One
-/// without any lead would lie inside it there, where nothing can be: it is taken for a neighbour as well.
+/// As in Marathon, a path that starts with `..` is relative to `own`, so `../db` is a sibling. A bare name is also
+/// treated as a sibling, since in Marathon it would point inside the app, where nothing can exist.
 fn resolve(own: &PathId, text: &str) -> Result<PathId, IdError> {
     match text {
         "" => Err(IdError::Empty),
@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn neighbours_are_found_by_either_form() {
+    fn resolves_siblings_in_both_forms() {
         let own = PathId::parse("/product/service/web").unwrap();
         for (text, expect) in [
             ("/product/db", "/product/db"),

@@ -1,4 +1,4 @@
-//! What a comparison of builds has shown, as a build tells it.
+//! Parses performance reports submitted by CI builds.
 
 use super::Problems;
 use super::lock::without_void;
@@ -11,17 +11,17 @@ use serde_json::{Map, Value};
 
 const VERDICTS: [&str; 4] = ["pass", "warn", "fail", "inconclusive"];
 
-/// Reads the body of `POST /v3/perf/{id}`.
+/// Parses the body of `POST /v3/perf/{id}`.
 ///
 /// # Errors
-/// Everything that is wrong with it.
+/// Returns all validation errors.
 pub fn perf_report(body: &Map<String, Value>) -> Result<PerfReport, Problems> {
     let mut problems = Problems::default();
     let object = Object::root(body);
     object.check_known(&mut problems, &["content", "git", "ci"]);
     let content = body.get("content").cloned().unwrap_or_default();
     let content = serde_json::from_value::<PerfContent>(content).unwrap_or_else(|error| {
-        problems.invalid("/content", format!("must say what was found: {error}"));
+        problems.invalid("/content", format!("must be a valid performance report: {error}"));
         PerfContent { verdict: VERDICTS[0].to_owned(), ..PerfContent::default() }
     });
     if !VERDICTS.contains(&&*content.verdict) {
@@ -29,7 +29,7 @@ pub fn perf_report(body: &Map<String, Value>) -> Result<PerfReport, Problems> {
     }
     let packed = pack(&content);
     if packed.len() > PERF_REPORT_BYTES_MAX {
-        problems.invalid("/content", format!("must have no more than {PERF_REPORT_BYTES_MAX} bytes when it is packed"));
+        problems.invalid("/content", format!("must be at most {PERF_REPORT_BYTES_MAX} bytes after compression"));
     }
     let provenance = Provenance {
         git: object.object(&mut problems, "git").map(|it| commit(&mut problems, &it)).unwrap_or_default(),
@@ -39,7 +39,7 @@ pub fn perf_report(body: &Map<String, Value>) -> Result<PerfReport, Problems> {
     without_void(problems, PerfReport { provenance: provenance.into(), at: Timestamp::default(), content: packed })
 }
 
-/// What is in a report; nothing of what cannot be read.
+/// Decodes a report's content, or returns `None` if it is invalid.
 pub fn found(report: &PerfReport) -> Option<PerfContent> {
     unpack(&report.content)
 }

@@ -1,7 +1,7 @@
-//! Pods (RAML `Pod`): several containers in one network namespace.
+//! Parses pods (RAML `Pod`): several containers in one network namespace.
 //!
-//! [`pod`] is the table of contents. A pod becomes an app whose containers are listed: the endpoints of all of them, in
-//! order, are its ports, and each container's health check is one of its checks.
+//! Start reading at [`pod`]. A pod becomes an app with a list of containers. Their endpoints, in order, become its
+//! ports, and their health checks become its checks.
 
 use super::limits::{self, SECONDS_MAX, labels};
 use super::read::{Object, text};
@@ -18,7 +18,7 @@ use cluster::{
 };
 use serde_json::{Map, Value};
 
-/// Every field of a pod that Marathon knows.
+/// All pod fields that Marathon defines.
 const KNOWN: &[&str] = &[
     "id",
     "containers",
@@ -55,37 +55,37 @@ const KNOWN_OF_CONTAINER: &[&str] = &[
     "volumeMounts",
 ];
 
-/// Fields of a pod that Ekiden does not have, and what to use instead.
+/// Unsupported pod fields, with alternatives.
 const OF_POD: &[(&str, &str)] = &[
-    ("legacySharedCgroups", "leave it out: every container has the limits that its own 'resources' ask for"),
-    ("linuxInfo", "leave it out"),
+    ("legacySharedCgroups", "omit it: each container is limited by its own 'resources'"),
+    ("linuxInfo", "omit it"),
 ];
-/// Fields of a pod's container, and what to use instead.
+/// Unsupported container fields, with alternatives.
 const OF_CONTAINER: &[(&str, &str)] = &[
     ("check", "use 'healthCheck'"),
-    ("linuxInfo", "leave it out"),
-    ("resourceLimits", "the limits are what 'resources' ask for"),
+    ("linuxInfo", "omit it"),
+    ("resourceLimits", "limits are set by 'resources'"),
 ];
-/// Fields of a container's image, and what to use instead.
+/// Unsupported image fields, with alternatives.
 const OF_IMAGE: &[(&str, &str)] = &[
-    ("labels", "give them as the container's 'labels'"),
-    ("pullConfig", "a secret named 'docker-config' in its group, or around it, is used without being named"),
+    ("labels", "use the container's 'labels'"),
+    ("pullConfig", "a secret named 'docker-config' in the pod's group or a parent group is used automatically"),
 ];
-/// Fields of a container's resources, and what to use instead.
+/// Unsupported resource fields, with alternatives.
 const OF_RESOURCES: &[(&str, &str)] =
-    &[("gpus", "hold the pod to nodes with a GPU by a constraint on their attributes")];
+    &[("gpus", "use a constraint on node attributes to place the pod on nodes with a GPU")];
 
-/// A name of RAML's type `Name` is no longer.
+/// Length limit of the RAML type `Name`.
 const NAME_CHARS_MAX: usize = 63;
-/// A text of RAML's types `Uri` and `Path` is no longer.
+/// Length limit of the RAML types `Uri` and `Path`.
 const PATH_CHARS_MAX: usize = 1024;
-/// What Marathon's executor takes by default; its minima are the same.
+/// Marathon's default executor resources, which are also its minimums.
 const EXECUTOR: &[(&str, f64)] = &[("cpus", 0.1), ("mem", 32.0), ("disk", 10.0)];
 
-/// Reads a pod's definition (RAML `Pod`) for the pod of this id.
+/// Parses the definition (RAML `Pod`) of pod `id`.
 ///
 /// # Errors
-/// Everything that is wrong with it.
+/// Returns all validation errors.
 pub fn pod(
     id: &AppId,
     definition: &Map<String, Value>,
@@ -109,7 +109,7 @@ pub fn pod(
     let instances = instances(&mut problems, &object);
     let policy = policy(&mut problems, &object, parts.iter().filter_map(|it| it.check.clone()).collect(), settings);
     if policy.is_job() {
-        problems.invalid("/labels", "a pod cannot be a job: make an app of the container that does the work");
+        problems.invalid("/labels", "a pod cannot be a job: define the container that does the work as an app");
     }
     let (env, secret_env) = limits::strict_environment(&mut problems, &object, &secrets);
     let run = RunSpec {
@@ -140,14 +140,14 @@ pub fn pod(
     problems.into_result(spec)
 }
 
-/// Reads the body of `DELETE /v2/pods/{id}::instances`.
+/// Parses the body of `DELETE /v2/pods/{id}::instances`.
 ///
 /// # Errors
-/// Everything that is wrong with it.
+/// Returns all validation errors.
 pub fn pod_instance_ids(body: &[Value]) -> Result<Vec<String>, Problems> {
     let mut problems = Problems::default();
     if body.len() as u64 > INSTANCES_MAX {
-        problems.invalid("/", format!("is too long: {} items, at most {INSTANCES_MAX}", body.len()));
+        problems.invalid("/", format!("is too long: {} items, but the limit is {INSTANCES_MAX}", body.len()));
         return Err(problems);
     }
     let mut ids = Vec::new();
@@ -157,7 +157,7 @@ pub fn pod_instance_ids(body: &[Value]) -> Result<Vec<String>, Problems> {
     if problems.is_empty() { Ok(ids) } else { Err(problems) }
 }
 
-/// What a container is read with.
+/// The pod-level context for parsing a container.
 struct Around<'a> {
     network: &'a Network,
     volumes: &'a [PodVolume],
@@ -165,7 +165,7 @@ struct Around<'a> {
     has_command_image: bool,
 }
 
-/// A container, its ports and its check.
+/// A parsed container with its ports and health check.
 struct Part {
     path: String,
     container: PodContainer,
@@ -181,17 +181,17 @@ fn check_executor(problems: &mut Problems, pod: &Object) {
         if number.is_some_and(|it| (it - default).abs() > f64::EPSILON) {
             problems.invalid(
                 &object.at(name),
-                format!("must be {default}, or absent: there is no executor; give the containers what they need"),
+                format!("must be {default} or omitted: there is no executor, so set resources on the containers"),
             );
         }
     }
 }
 
-/// One network for all containers; the host's by default, as in Marathon.
+/// Parses the network that all containers share. Defaults to the host's, as in Marathon.
 fn network(problems: &mut Problems, pod: &Object) -> Network {
     let networks = pod.objects(problems, "networks").unwrap_or_default();
     if networks.len() > 1 {
-        problems.invalid(&pod.at("networks"), "must be one network: several are not supported");
+        problems.invalid(&pod.at("networks"), "must be one network: multiple networks are not supported");
     }
     let Some(network) = networks.first() else { return Network::Host };
     network.check_known(problems, &["mode", "name", "labels"]);
@@ -203,7 +203,7 @@ fn network(problems: &mut Problems, pod: &Object) -> Network {
     if mode != "container" {
         for (field, given) in [("name", name.is_some()), ("labels", !labels.is_empty())] {
             if given {
-                problems.invalid(&network.at(field), format!("must be absent for a network of mode '{mode}'"));
+                problems.invalid(&network.at(field), format!("must be omitted for a network of mode '{mode}'"));
             }
         }
         return if mode == "host" { Network::Host } else { Network::Bridge };
@@ -226,12 +226,13 @@ fn volumes(problems: &mut Problems, pod: &Object, secrets: &Named) -> Vec<PodVol
         if volume.get("persistent").is_some() {
             problems.invalid(
                 &volume.at("persistent"),
-                "persistent volumes are not supported in pods: use a directory of the node, by 'host', and hold the pod to the node by a constraint",
+                "persistent volumes are not supported in pods: use a 'host' volume, and a constraint that keeps the \
+                 pod on that node",
             );
         }
         let secret = volume.get("secret").and_then(|_| secrets::used(problems, &volume, secrets));
         if secret.is_some() && volume.get("host").is_some() {
-            problems.invalid(volume.path(), "must be one kind of volume, not host and secret at once");
+            problems.invalid(volume.path(), "must be one kind of volume, not both host and secret");
         }
         let host_path = volume.get("host").and_then(|_| volumes::absolute(problems, &volume, "host"));
         if !names.is_new(name.clone()) {
@@ -302,7 +303,7 @@ fn resources(problems: &mut Problems, object: &Object) -> Resources {
     limits::resources(problems, &resources)
 }
 
-/// What a command is given as.
+/// A command in shell or argv form.
 enum Words {
     Shell(String),
     Argv(Vec<String>),
@@ -317,7 +318,7 @@ fn exec(problems: &mut Problems, object: &Object) -> Option<PodCommand> {
             if overrides == Some(false) {
                 problems.invalid(
                     &exec.at("overrideEntrypoint"),
-                    "must not be false for a 'shell' command: the shell takes the place of the image's entrypoint",
+                    "must not be false for a 'shell' command: the shell replaces the image's entrypoint",
                 );
             }
             Some(PodCommand::Shell(line))
@@ -326,7 +327,7 @@ fn exec(problems: &mut Problems, object: &Object) -> Option<PodCommand> {
     }
 }
 
-/// `command` (RAML `MesosCommand`) of a container or of its check.
+/// Parses the `command` (RAML `MesosCommand`) of a container or health check.
 fn command(problems: &mut Problems, holder: &Object) -> Option<Words> {
     if holder.get("command").is_none() {
         problems.shape(&holder.at("command"), "error.path.missing");
@@ -334,7 +335,7 @@ fn command(problems: &mut Problems, holder: &Object) -> Option<Words> {
     let command = holder.object(problems, "command")?;
     command.check_known(problems, &["shell", "argv"]);
     if command.get("shell").is_some() == command.get("argv").is_some() {
-        problems.invalid(command.path(), "must have 'shell' or 'argv', and not both");
+        problems.invalid(command.path(), "must have exactly one of 'shell' and 'argv'");
         return None;
     }
     if let Some(line) = command.text(problems, "shell") {
@@ -345,18 +346,18 @@ fn command(problems: &mut Problems, holder: &Object) -> Option<Words> {
     }
     let argv = command.texts(problems, "argv")?;
     if argv.is_empty() {
-        problems.invalid(&command.at("argv"), "must have at least one word");
+        problems.invalid(&command.at("argv"), "must not be empty");
     }
     Some(Words::Argv(argv))
 }
 
-/// The image's reference, and whether it is always pulled; empty for the cluster's own.
+/// Returns the image reference and whether to always pull it. An empty reference selects the cluster's default image.
 fn image(problems: &mut Problems, object: &Object, has_command_image: bool) -> (String, bool) {
     if object.get("image").is_none() {
         if !has_command_image && object.get("exec").is_some() {
             problems.invalid(
                 &object.at("image"),
-                "not defined: this cluster has no image for commands (its setting 'command_image'); give one",
+                "not defined: specify an image, because this cluster has no default 'command_image'",
             );
         }
         return (String::new(), false);
@@ -372,7 +373,7 @@ fn image(problems: &mut Problems, object: &Object, has_command_image: bool) -> (
     if image.get("id").is_some_and(Value::is_string) && !image::is_image(&id) {
         problems.invalid(
             &image.at("id"),
-            "is not an image reference: '[registry/]name[:tag][@digest]', the name in lower case",
+            "is not an image reference: expected '[registry/]name[:tag][@digest]' with a lowercase name",
         );
     }
     (id, image.boolean(problems, "forcePull").unwrap_or(false))
@@ -416,7 +417,7 @@ fn endpoint(problems: &mut Problems, object: &Object, network: &Network) -> Port
     }
 }
 
-/// `tcp`, `udp` or both; Marathon's users also write what is spoken over it.
+/// Parses `tcp`, `udp` or both. Marathon users also write application protocols such as `http`.
 fn protocol(problems: &mut Problems, endpoint: &Object) -> Protocol {
     let words = endpoint.texts(problems, "protocol").unwrap_or_default();
     let words: Vec<String> = words.iter().map(|it| it.to_ascii_lowercase()).collect();
@@ -427,11 +428,11 @@ fn protocol(problems: &mut Problems, endpoint: &Object) -> Protocol {
             "tcp" => tcp = true,
             "udp" => udp = true,
             "http" | "https" => {
-                problems.odd(&place, format!("'{word}' is kept as 'tcp', over which it is spoken"));
+                problems.odd(&place, format!("'{word}' is stored as 'tcp'"));
                 tcp = true;
             }
             "udp,tcp" | "tcp,udp" => (tcp, udp) = (true, true),
-            _ => problems.invalid(&place, format!("must be tcp, udp or both; it is '{word}'")),
+            _ => problems.invalid(&place, format!("must be tcp, udp or both; got '{word}'")),
         }
         if words[..n].contains(word) {
             problems.invalid(&place, "Duplicate protocols within the same endpoint are not allowed");
@@ -467,13 +468,13 @@ fn health_check(
         (seconds(problems, "intervalSeconds", 1, 60), seconds(problems, "timeoutSeconds", 1, 20));
     if timeout_ms >= interval_ms {
         let (timeout, interval) = (timeout_ms / 1000, interval_ms / 1000);
-        let message = format!("must be less than intervalSeconds; they are {timeout} and {interval}");
+        let message = format!("must be less than intervalSeconds; got {timeout} and {interval}");
         problems.invalid(&object.at("timeoutSeconds"), message);
     }
     Some(HealthCheck {
         kind: check_kind(problems, &object, ports, n_ports_before)?,
         container: name.to_owned(),
-        // Marathon's pods are checked by Mesos: these checks have a delay before the first probe.
+        // In Marathon, Mesos runs pod health checks, so they have an initial delay.
         mesos: true,
         grace_ms: seconds(problems, "gracePeriodSeconds", 0, 300),
         interval_ms,
@@ -545,10 +546,10 @@ fn mounts(problems: &mut Problems, container: &Object, volumes: &[PodVolume]) ->
     mounts
 }
 
-/// A path of RAML's type `Path` that leads nowhere else.
+/// Validates a RAML `Path` and rejects `..`.
 fn check_path(problems: &mut Problems, object: &Object, name: &str, path: &str) {
     if path.is_empty() || path.len() > PATH_CHARS_MAX {
-        problems.invalid(&object.at(name), format!("must have 1 to {PATH_CHARS_MAX} characters"));
+        problems.invalid(&object.at(name), format!("must be 1 to {PATH_CHARS_MAX} characters long"));
     } else if path.split('/').any(|it| it == "..") {
         problems.invalid(&object.at(name), "must not contain '..'");
     }
@@ -572,7 +573,7 @@ fn artifacts(problems: &mut Problems, container: &Object) -> Vec<Fetch> {
         if !has_scheme || uri.len() > PATH_CHARS_MAX || uri.bytes().any(|it| it <= b' ' || it == 0x7f) {
             problems.invalid(
                 &object.at("uri"),
-                format!("must be a URI of scheme http, https or file, of {PATH_CHARS_MAX} characters at most"),
+                format!("must be an http, https or file URI of at most {PATH_CHARS_MAX} characters"),
             );
         }
         artifacts.push(Fetch { uri, extract, executable, cache, dest_path });
@@ -586,7 +587,7 @@ fn kill_grace_ms(problems: &mut Problems, container: &Object) -> Option<u64> {
     millis(problems, &lifecycle, "killGracePeriodSeconds")
 }
 
-/// Seconds, perhaps with a fraction.
+/// Parses fractional seconds as milliseconds.
 fn millis(problems: &mut Problems, object: &Object, name: &str) -> Option<u64> {
     Some((object.number(problems, name, 0.0, SECONDS_MAX as f64)? * 1000.0).round() as u64)
 }
@@ -597,7 +598,7 @@ fn user(problems: &mut Problems, object: &Object) -> Option<String> {
 
 fn instances(problems: &mut Problems, pod: &Object) -> u32 {
     let Some(scaling) = pod.object(problems, "scaling") else { return 1 };
-    // Early versions printed a field `maxInstances`, which never meant anything.
+    // Early Marathon versions returned `maxInstances`, which never had an effect.
     scaling.check_known(problems, &["kind", "instances", "maxInstances"]);
     if scaling.get("kind").is_none() {
         problems.shape(&scaling.at("kind"), "error.path.missing");
@@ -644,7 +645,7 @@ fn policy(problems: &mut Problems, pod: &Object, health_checks: Vec<HealthCheck>
     }
 }
 
-/// In capitals; early versions wrote `Youngest_First`.
+/// Case-insensitive, because early Marathon versions wrote `Youngest_First`.
 fn kill_selection(problems: &mut Problems, scheduling: &Object) -> KillSelection {
     let word = scheduling.text(problems, "killSelection").map(str::to_ascii_uppercase);
     match word.as_deref() {
@@ -657,8 +658,8 @@ fn kill_selection(problems: &mut Problems, scheduling: &Object) -> KillSelection
     }
 }
 
-/// Objects with `fieldName`, `operator` and `value`, where apps have lists of texts. The operator is an enumeration
-/// here, in any case; that of apps is a text, which Marathon takes in capitals only.
+/// Pod constraints are objects with `fieldName`, `operator` and `value`, while app constraints are string lists. The
+/// operator is case-insensitive here, but Marathon requires uppercase for apps.
 fn constraints(problems: &mut Problems, placement: &Object) -> Vec<Constraint> {
     let (mut paths, mut constraints, mut seen) = (Vec::new(), Vec::new(), Seen::new());
     for object in placement.objects(problems, "constraints").unwrap_or_default() {
@@ -670,7 +671,7 @@ fn constraints(problems: &mut Problems, placement: &Object) -> Vec<Constraint> {
         let words: Vec<&str> = [field.as_str(), operator.as_str()].into_iter().chain(value).collect();
         match policy::constraint(&words) {
             Ok(constraint) if !seen.is_new(constraint.clone()) => {
-                problems.invalid(object.path(), "must not be given twice");
+                problems.invalid(object.path(), "must not be specified twice");
             }
             Ok(constraint) => {
                 constraints.push(constraint);
@@ -683,7 +684,7 @@ fn constraints(problems: &mut Problems, placement: &Object) -> Vec<Constraint> {
     constraints
 }
 
-/// What must be unique in the whole pod, and volumes that nobody mounts.
+/// Checks pod-wide uniqueness and that every volume is mounted.
 fn check_unique(problems: &mut Problems, parts: &[Part], volumes: &[PodVolume]) {
     let (mut names, mut endpoints) = (Seen::new(), Seen::new());
     let (mut container_ports, mut host_ports) = (SeenPorts::new(), SeenPorts::new());
@@ -742,7 +743,8 @@ fn is_name(name: &str, inside: &str) -> bool {
 
 fn pattern(inside: &str) -> String {
     format!(
-        "must fully match regular expression '^[a-z0-9]([{inside}]*[a-z0-9])?$', of {NAME_CHARS_MAX} characters at most"
+        "must fully match regular expression '^[a-z0-9]([{inside}]*[a-z0-9])?$' and have at most {NAME_CHARS_MAX} \
+         characters"
     )
 }
 

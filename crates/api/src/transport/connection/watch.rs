@@ -1,5 +1,4 @@
-//! What a connection is doing, and since when: by it slow clients are disconnected, and the laziest ones where there is
-//! no room.
+//! Tracks each connection's activity, to time out slow clients and to evict idle ones at the connection limit.
 
 use super::Limits;
 use crate::transport::panics::contain;
@@ -14,16 +13,16 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-/// What a connection is doing, and since when.
+/// A connection's current phase and when it began.
 #[derive(Clone, Copy, Debug)]
 enum Phase {
-    /// It waits for a request.
+    /// Waiting for a request.
     Idle(Instant),
     /// A request's headers are arriving.
     Head(Instant),
     /// A request's body is arriving.
     Body(Instant),
-    /// A request is being answered.
+    /// A request is being handled.
     Busy,
 }
 
@@ -34,16 +33,15 @@ pub(crate) struct Watch(Arc<Watching>);
 #[derive(Debug)]
 struct Watching {
     doing: Mutex<Doing>,
-    /// Wakes the watchdog: others need the place.
+    /// Wakes the watchdog on eviction.
     dismissed: Notify,
 }
 
 #[derive(Debug)]
 struct Doing {
     phase: Phase,
-    /// Since when the client takes nothing of what is sent to it.
+    /// When writes to the client started to block.
     blocked: Option<Instant>,
-    /// Others need its place.
     is_dismissed: bool,
 }
 
@@ -53,7 +51,7 @@ impl Watch {
         Self(Arc::new(Watching { doing: Mutex::new(doing), dismissed: Notify::new() }))
     }
 
-    /// Closes the connection, whatever it does.
+    /// Evicts the connection, whatever its phase.
     pub(crate) fn dismiss(&self) {
         self.doing().is_dismissed = true;
         self.0.dismissed.notify_one();
@@ -64,7 +62,7 @@ impl Watch {
         self.doing().is_dismissed
     }
 
-    /// One whose request is being answered.
+    /// Returns a watch in the busy phase.
     #[cfg(test)]
     pub(crate) fn busy() -> Self {
         let watch = Self::new();
@@ -72,12 +70,12 @@ impl Watch {
         watch
     }
 
-    /// Waits until others need the place.
+    /// Waits until the connection is evicted.
     pub(crate) async fn dismissed(&self) {
         self.0.dismissed.notified().await;
     }
 
-    /// Since when it is the client that is waited for; `None` while it is not.
+    /// Returns when the server started waiting for the client, or `None` if it is not waiting.
     pub(crate) fn lazy_since(&self) -> Option<Instant> {
         let doing = self.doing();
         match doing.phase {
@@ -91,7 +89,7 @@ impl Watch {
         self.0.doing.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The first byte after an answer begins a head.
+    /// The first byte after a response starts the next request's headers.
     fn bytes_arrived(&self) {
         let mut doing = self.doing();
         if matches!(doing.phase, Phase::Idle(_)) {
@@ -99,7 +97,7 @@ impl Watch {
         }
     }
 
-    /// The client took bytes, or would not.
+    /// Records whether a write made progress.
     pub(crate) fn wrote(&self, took: bool) {
         let mut doing = self.doing();
         if took {
@@ -109,7 +107,7 @@ impl Watch {
         }
     }
 
-    /// A head is there, and with it the beginning of a body.
+    /// Marks the headers as complete and wraps the body.
     pub(crate) fn begin_request(&self, body: Incoming) -> (Arriving, Busy) {
         let is_whole = hyper::body::Body::is_end_stream(&body);
         self.doing().phase = if is_whole { Phase::Busy } else { Phase::Body(Instant::now()) };
@@ -123,7 +121,7 @@ impl Watch {
         }
     }
 
-    /// When the connection is to be closed, or looked at again, if nothing happens.
+    /// Returns when to close or recheck the connection if nothing happens.
     pub(crate) fn deadline(&self, limits: &Limits) -> Instant {
         let doing = self.doing();
         if doing.is_dismissed {
@@ -132,14 +130,14 @@ impl Watch {
         let of_phase = match doing.phase {
             Phase::Idle(since) => since + limits.idle_timeout,
             Phase::Head(since) => since + limits.head_timeout,
-            // Whoever reads the body, or answers, has a deadline of its own.
+            // The body reader and the handler have their own timeouts.
             Phase::Body(_) | Phase::Busy => Instant::now() + limits.idle_timeout,
         };
         doing.blocked.map_or(of_phase, |since| of_phase.min(since + limits.write_timeout))
     }
 }
 
-/// A request that is being answered; when dropped, the connection is idle.
+/// Marks a request as in progress. The connection becomes idle on drop.
 #[derive(Debug)]
 pub(crate) struct Busy(Watch);
 
@@ -149,7 +147,7 @@ impl Drop for Busy {
     }
 }
 
-/// A request's body, which tells when it is there.
+/// A request body that reports when it is complete.
 #[derive(Debug)]
 pub(crate) struct Arriving {
     body: Incoming,
@@ -177,7 +175,7 @@ impl hyper::body::Body for Arriving {
     }
 }
 
-/// An answer's body, which keeps its connection busy until it is sent.
+/// A response body that keeps its connection busy until it is sent.
 pub(crate) struct Answer {
     body: Body,
     _busy: Busy,
@@ -197,7 +195,7 @@ impl hyper::body::Body for Answer {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Self::Data>, Self::Error>>> {
-        // Half an answer ends the connection, so that it does not look like a whole one.
+        // A panic closes the connection so that a partial response does not look complete.
         let frame = contain(|| Pin::new(&mut self.body).poll_frame(cx));
         frame.unwrap_or_else(|panicked| Poll::Ready(Some(Err(axum::Error::new(panicked)))))
     }
@@ -211,7 +209,7 @@ impl hyper::body::Body for Answer {
     }
 }
 
-/// A stream that tells when bytes arrive, and when none can be sent.
+/// A stream that reports incoming bytes and blocked writes.
 pub(crate) struct Watched {
     stream: Box<dyn Channel>,
     watch: Watch,
@@ -256,7 +254,7 @@ impl AsyncWrite for Watched {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<std::io::Result<()>> {
-        // What TLS holds back is not sent yet.
+        // TLS may still be buffering data.
         let polled = Pin::new(&mut self.stream).poll_flush(cx);
         self.watch.wrote(polled.is_ready());
         polled
