@@ -186,7 +186,7 @@ impl<S: Service> Door<S> {
     }
 }
 
-/// Waits for `over`, but at least long enough for a new client to send a request. After a reset, it could not tell
+/// Waits for `over`, but at least long enough for a new client to send a request. After a reset, it would not know
 /// whether the request was processed.
 async fn unless_new(over: impl Future<Output = ()>) {
     let could_have_asked = Instant::now() + FIRST_REQUEST;

@@ -1,9 +1,9 @@
-//! Marathon's types as they travel: what Ekiden prints, and what its client reads.
+//! Marathon's JSON types, which the server writes and the CLI reads.
 //!
-//! One file per noun, one struct per RAML type of Marathon 1.11, in its own dialect (≥ 1.5: `networks`,
-//! `container.portMappings`, `portDefinitions`). Fields that Ekiden never prints are not here; what it reads from
-//! users goes through [`crate::from_wire`], which knows both dialects and says of each field what is wrong with it.
-//! Absent fields are left out, never printed as `null`.
+//! There is one struct per RAML type of Marathon 1.11, in the format used since 1.5 (`networks`,
+//! `container.portMappings`, `portDefinitions`). Fields that Ekiden never returns are omitted. Requests are parsed by
+//! [`crate::from_wire`], which also accepts the legacy format and reports errors per field. Absent fields are omitted,
+//! never `null`.
 
 mod app;
 mod deployment;

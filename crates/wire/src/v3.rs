@@ -1,4 +1,4 @@
-//! Ekiden's own types: what Marathon's `/v2` cannot say.
+//! JSON types of the native `/v3` API.
 
 mod app;
 mod breaker;

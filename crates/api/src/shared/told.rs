@@ -1,7 +1,7 @@
-//! What happened, as it is told: printed once, for all who read along.
+//! Caches rendered Marathon events, so that each is serialized once for all subscribers.
 //!
-//! Some words of an event are the state's: the address of a node, what an app's checks were before. Whoever comes to
-//! an entry first has it printed from the state as it is then, and the others are told the same.
+//! Some event fields come from the state, such as a node's address or an app's previous health checks. The first
+//! subscriber to reach a log entry renders it from the current state, and the others receive the same bytes.
 
 use crate::transport::error::Error;
 use bytes::Bytes;
@@ -15,10 +15,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use wire::v2::{Event, EventBody};
 use wire::{time, to_wire};
 
-/// So much of what was printed last is kept for readers that are a little behind, bytes.
+/// Cache size, which serves subscribers that lag slightly.
 const KEPT_BYTES_MAX: usize = 16 << 20;
 
-/// An event's place in the log: entry, event of the entry, part of the event.
+/// An event's position: the log index, the event in that entry, and the Marathon event derived from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Position {
     pub(crate) index: u64,
@@ -27,12 +27,12 @@ pub(crate) struct Position {
 }
 
 impl Position {
-    /// Behind all of an entry.
+    /// Returns the position after all events of a log entry.
     pub(crate) const fn behind(index: u64) -> Self {
         Self { index, event: u32::MAX, part: u32::MAX }
     }
 
-    /// Reads what [`Display`](fmt::Display) prints.
+    /// Parses the [`Display`](fmt::Display) format.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut parts = text.splitn(3, '-');
         let index = parts.next()?.parse().ok()?;
@@ -40,11 +40,11 @@ impl Position {
         Some(Self { index, event: number()?, part: number()? })
     }
 
-    /// Reads where a client says that it stopped.
+    /// Parses a client's `Last-Event-ID`.
     pub(crate) fn asked(text: &str) -> Result<Self, Error> {
         Self::parse(text).ok_or_else(|| {
             let text = text.escape_debug();
-            Error::Bad(format!("Last-Event-ID must be an id that this stream has sent, such as 42-0-1; it is '{text}'"))
+            Error::Bad(format!("Last-Event-ID must be an event ID from this stream, such as 42-0-1, got '{text}'"))
         })
     }
 }
@@ -55,20 +55,20 @@ impl fmt::Display for Position {
     }
 }
 
-/// One event as it is sent. A clone is the same one.
+/// A rendered event. Cheap to clone.
 #[derive(Clone, Debug)]
 pub(crate) struct Frame {
     pub(crate) name: &'static str,
-    /// Where it stands in the log, unless it is not of the log.
+    /// `None` for an event that is not from the log.
     pub(crate) position: Option<Position>,
-    /// As a server-sent event.
+    /// The complete server-sent event.
     pub(crate) text: Bytes,
-    /// The JSON in it.
+    /// The JSON payload.
     pub(crate) data: Bytes,
 }
 
 impl Frame {
-    /// An event that is not of the log. `None` where it cannot be printed, which the log says.
+    /// Renders an event that is not from the log. Logs an error and returns `None` if serialization fails.
     pub(crate) fn new(at: Timestamp, body: EventBody) -> Option<Self> {
         let mut page = Page::default();
         page.write(at, body, None);
@@ -76,30 +76,30 @@ impl Frame {
     }
 }
 
-/// What an entry of the log is told as.
+/// The rendered events of one log entry.
 #[derive(Debug)]
 pub(crate) struct Printed {
-    /// All its frames.
+    /// All frames, concatenated.
     pub(crate) text: Bytes,
     pub(crate) frames: Vec<Frame>,
 }
 
-/// What was printed last. A clone is a handle to the same.
+/// Recently rendered log entries. Clones share the cache.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Told(Arc<Mutex<Kept>>);
 
 #[derive(Debug, Default)]
 struct Kept {
-    /// By the entry's index, and whether plans are light.
+    /// Keyed by log index and whether plans use the light format.
     entries: BTreeMap<(u64, bool), Arc<Printed>>,
     n_bytes: usize,
 }
 
 impl Told {
-    /// What an entry is told as. `state` is one in which it has happened; `light` leaves stand-ins for groups out of
-    /// plans.
+    /// Returns the rendered events of a log entry. `state` must include the entry. `light` omits the placeholder groups
+    /// from plans.
     pub(crate) fn entry(&self, state: &State, happened: &Happened, light: bool) -> Arc<Printed> {
-        // Held while printing, so that it is done once.
+        // Hold the lock while rendering, so that each entry is rendered once.
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let key = (happened.index, light);
         if let Some(printed) = kept.entries.get(&key) {
@@ -129,14 +129,14 @@ fn print(state: &State, happened: &Happened, light: bool) -> Printed {
     Printed { text, frames }
 }
 
-/// Frames, one behind the other.
+/// A buffer of consecutive frames.
 #[derive(Default)]
 struct Page {
     text: Vec<u8>,
     frames: Vec<Written>,
 }
 
-/// A frame of a page that is still written.
+/// A frame's location in the buffer.
 struct Written {
     name: &'static str,
     position: Option<Position>,
@@ -145,19 +145,19 @@ struct Written {
 }
 
 impl Page {
-    /// Our own types always print; should one not, it is left out and the log says so.
+    /// Appends a frame. If serialization fails, which it should not, logs an error and skips the frame.
     fn write(&mut self, at: Timestamp, body: EventBody, position: Option<Position>) {
         let (name, start) = (body.name(), self.text.len());
         match self.try_write(&Event { timestamp: time::print(at), body }, position) {
             Ok(data) => self.frames.push(Written { name, position, text: start..self.text.len(), data }),
             Err(error) => {
-                tracing::error!(%error, name, "an event could not be written as JSON");
+                tracing::error!(%error, name, "cannot serialize event");
                 self.text.truncate(start);
             }
         }
     }
 
-    /// Returns where the JSON is.
+    /// Returns the range of the JSON payload.
     fn try_write(&mut self, event: &Event, position: Option<Position>) -> std::io::Result<Range<usize>> {
         write!(self.text, "event: {}\r\n", event.body.name())?;
         if let Some(position) = position {
@@ -188,7 +188,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn positions_are_read_as_they_are_printed() {
+    fn positions_round_trip() {
         for position in [Position { index: 42, event: 0, part: 7 }, Position::behind(u64::MAX)] {
             assert_eq!(Position::parse(&position.to_string()), Some(position));
         }

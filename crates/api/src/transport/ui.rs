@@ -1,8 +1,7 @@
-//! The web UI's files: what they are, and how browsers get them.
+//! Serves the web UI's static files.
 //!
-//! The program that is started brings them ([`crate::Config::ui`]); this crate knows their form alone. They are kept
-//! compressed, as nearly every browser takes them. All but the page carry a hash of their content in their names and
-//! never change; the page is asked for anew each time, and names the others.
+//! The binary supplies the files ([`crate::Config::ui`]). They are stored gzip-compressed, which nearly every browser
+//! accepts. Asset names include a content hash, so assets are immutable; `index.html` is revalidated on every load.
 
 use crate::transport::compress;
 use crate::transport::error::{Error, Missing};
@@ -12,31 +11,31 @@ use flate2::read::GzDecoder;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use std::io::Read;
 
-/// One file.
+/// A static file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Asset {
-    /// Its name, as the page asks for it: `index.html`, or without folders what stands below `/ui/assets/`.
+    /// `index.html`, or a file name under `/ui/assets/`.
     pub name: &'static str,
-    /// A hash of its content, in letters and digits.
+    /// An alphanumeric hash of the content.
     pub hash: &'static str,
-    /// Its content in gzip.
+    /// The gzip-compressed content.
     pub gzip: &'static [u8],
 }
 
-/// The name of the page itself.
+/// The name of the entry page.
 pub const PAGE: &str = "index.html";
 
-/// What a program that was built without the web UI shows in its place.
-const NOT_BUILT: &str = "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\"><title>Ekiden</title>\n\
-    <p>The web UI was not built into this program: run <code>make ui</code> and build it again \
-    (<a href=\"/help\">all routes of the API</a>).</p></html>\n";
+/// The page shown by a binary built without the web UI.
+const NOT_BUILT: &str = "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\"><title>Ekiden</title>\n<p>This binary was built \
+         without the web UI: run <code>make ui</code> and build it again (<a href=\"/help\">all routes of the \
+         API</a>).</p></html>\n";
 
-/// Nothing but our own files and our own API; no script and no style that stands in a page; in nobody's frame.
+/// Content security policy: only same-origin resources, no inline scripts or styles, and no framing.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
     manifest-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
     require-trusted-types-for 'script'; trusted-types 'none'";
 
-/// Answers with the page, whatever part of the UI its address names: the page itself finds its way.
+/// Serves the entry page for any UI path. Routing happens in the browser.
 pub(crate) fn page(assets: &[Asset], headers: &HeaderMap) -> Response {
     let mut response = match assets.iter().find(|it| it.name == PAGE) {
         Some(page) => file(page, headers),
@@ -45,16 +44,17 @@ pub(crate) fn page(assets: &[Asset], headers: &HeaderMap) -> Response {
     let sent = response.headers_mut();
     sent.insert(header::CONTENT_TYPE, HeaderValue::from_static("text/html; charset=utf-8"));
     sent.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
-    // `/` is the page for browsers alone.
+    // `/` serves the page only to browsers.
     sent.append(header::VARY, HeaderValue::from_static("accept"));
     protect(sent);
     response
 }
 
-/// Answers with a file that the page names.
+/// Serves an asset.
 ///
 /// # Errors
-/// There is none of this name.
+///
+/// Fails if there is no asset with this name.
 pub(crate) fn asset(assets: &[Asset], name: &str, headers: &HeaderMap) -> Result<Response, Error> {
     let found = assets.iter().find(|it| it.name == name && it.name != PAGE);
     let found = found.ok_or_else(|| Error::NotFound(Missing::Other, format!("The web UI has no file '{name}'")))?;
@@ -66,7 +66,7 @@ pub(crate) fn asset(assets: &[Asset], name: &str, headers: &HeaderMap) -> Result
     Ok(response)
 }
 
-/// The content, or nothing where the client has it already.
+/// Returns the file, or 304 if the client has it cached.
 fn file(asset: &Asset, headers: &HeaderMap) -> Response {
     let tag = format!("\"{}\"", asset.hash);
     let known = headers.get_all(header::IF_NONE_MATCH).iter().filter_map(|it| it.to_str().ok());
@@ -82,11 +82,11 @@ fn file(asset: &Asset, headers: &HeaderMap) -> Response {
     } else {
         let mut plain = Vec::new();
         if let Err(error) = GzDecoder::new(asset.gzip).read_to_end(&mut plain) {
-            tracing::error!(%error, name = asset.name, "a file of the web UI cannot be unpacked");
+            tracing::error!(%error, name = asset.name, "cannot decompress web UI asset");
         }
         Response::new(Body::from(plain))
     };
-    // Weak: the same content goes out compressed and as it is.
+    // The ETag is weak because it covers both encodings.
     if let Ok(tag) = HeaderValue::from_str(&format!("W/{tag}")) {
         response.headers_mut().insert(header::ETAG, tag);
     }

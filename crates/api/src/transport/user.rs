@@ -1,9 +1,8 @@
-//! Who a request is from.
+//! Identifies the caller of a request.
 //!
-//! As long as the cluster has no token, everybody says himself who he is: a claim, for others to read. From the first token
-//! on a request has one, which says it. It may come in any of the forms that Marathon's and DC/OS's clients know,
-//! `Authorization: Bearer TOKEN`, `token=TOKEN`, or Basic with the token as the password; and in the cookie that the web UI
-//! has its browser keep.
+//! While the cluster has no tokens, callers state their own name, which is recorded but not verified. Once a token
+//! exists, every request needs one. It is accepted in the forms that Marathon and DC/OS clients use (`Authorization:
+//! Bearer TOKEN`, `token=TOKEN`, or Basic with the token as the password) and in the web UI's session cookie.
 
 use crate::transport::error::Error;
 use base64::Engine as _;
@@ -18,11 +17,11 @@ use std::io::{self, Read};
 use std::sync::Arc;
 use wire::user::{CHARS_MAX, HEADER, is_name};
 
-/// The name in a request's headers; empty where there is none. It stands there in UTF-8, or with `%` before the bytes
-/// that a client cannot write in a header.
+/// Returns the self-reported name, or an empty string. The header is UTF-8 and may be percent-encoded.
 ///
 /// # Errors
-/// It is no name.
+///
+/// Fails if the name is invalid.
 pub(crate) fn claimed(headers: &HeaderMap) -> Result<String, Error> {
     let Some(claim) = headers.get(&HEADER).map(|it| it.as_bytes().trim_ascii()).filter(|it| !it.is_empty()) else {
         return Ok(String::new());
@@ -30,49 +29,50 @@ pub(crate) fn claimed(headers: &HeaderMap) -> Result<String, Error> {
     let name = percent_decode(claim).decode_utf8().ok().filter(|it| is_name(it));
     name.map(Cow::into_owned).ok_or_else(|| {
         Error::Bad(format!(
-            "the header 'Ekiden-User' must name who asks: at most {CHARS_MAX} characters that can be seen"
+            "the 'Ekiden-User' header must be a user name of at most {CHARS_MAX} printable characters"
         ))
     })
 }
 
-/// The cookie in which a browser keeps a token.
+/// The session cookie.
 pub(crate) const COOKIE: &str = "ekiden-token";
 
-/// Who asks.
+/// The caller of a request.
 #[derive(Clone, Debug)]
 pub(crate) struct Visitor {
-    /// As the cluster keeps him.
+    /// The identity that the cluster records.
     pub(crate) principal: Principal,
-    /// By which token he is known; none where nobody has one, or nobody needs one.
+    /// `None` if authentication is disabled or the endpoint is public.
     pub(crate) token: Option<Arc<Token>>,
 }
 
 impl Visitor {
-    /// The part of the cluster that there is for him, where that is not all of it.
+    /// Returns the caller's scope, or `None` if it is the whole cluster.
     pub(crate) fn part(&self) -> Option<&PathId> {
         self.token.as_ref().map(|it| &it.scope).filter(|it| !it.is_root())
     }
 
-    /// Whether he has logged in, and can log out.
+    /// Returns whether the token belongs to an OIDC session.
     pub(crate) fn has_logged_in(&self) -> bool {
         self.token.as_ref().is_some_and(|it| it.of_login)
     }
 }
 
-/// Every token begins so: who finds one in a log or a repository knows what it is.
+/// Prefix that makes tokens recognizable in logs and repositories.
 const PREFIX: &str = "ekiden_";
 
-/// A new token: 256 random bits.
+/// Generates a token with 256 random bits.
 ///
 /// # Errors
-/// The system has no random bits.
+///
+/// Fails if the system's random source is unavailable.
 pub fn new_token() -> io::Result<String> {
     let mut bits = [0; 32];
     File::open("/dev/urandom")?.read_exact(&mut bits)?;
     Ok(format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(bits)))
 }
 
-/// Whether a text has the form of a token.
+/// Returns whether a string has the format of a token.
 pub(crate) fn is_token(text: &str) -> bool {
     text.strip_prefix(PREFIX)
         .is_some_and(|it| it.len() == 43 && it.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_".contains(&it)))
@@ -97,14 +97,14 @@ pub(crate) fn credentials(headers: &HeaderMap) -> Option<String> {
     cookie(headers, COOKIE)
 }
 
-/// What a browser keeps by this name.
+/// Returns the value of a cookie.
 pub(crate) fn cookie(headers: &HeaderMap, name: &str) -> Option<String> {
     let given = headers.get_all(header::COOKIE).iter().filter_map(|it| it.to_str().ok());
     let mut pairs = given.flat_map(|it| it.split(';')).filter_map(|it| it.trim().split_once('='));
     pairs.find(|it| it.0 == name).map(|it| it.1.to_owned())
 }
 
-/// Who a stranger turned out to be, with the answer that he gets.
+/// Response extension with the name of the user who logged in.
 #[derive(Clone, Debug)]
 pub(crate) struct Known(pub(crate) String);
 
@@ -116,7 +116,7 @@ mod tests {
     use http::{HeaderValue, StatusCode};
 
     #[test]
-    fn who_asks_is_said_in_utf_8_or_percent_encoded() {
+    fn reads_user_header_as_utf8_or_percent_encoded() {
         let read = |claim: &[u8]| {
             let headers = HeaderMap::from_iter([(HEADER, HeaderValue::from_bytes(claim).unwrap())]);
             claimed(&headers).map_err(|it| it.answer().0)
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_comes_in_the_forms_that_clients_have() {
+    fn extracts_token_from_all_supported_forms() {
         for (name, value, expect) in [
             ("authorization", "Bearer ekiden_x", Some("ekiden_x")),
             ("authorization", "bearer  ekiden_x ", Some("ekiden_x")),
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn tokens_are_new_each_time_and_kept_as_sums() {
+    fn tokens_are_unique_and_hashed_with_sha256() {
         let (one, other) = (new_token().unwrap(), new_token().unwrap());
         assert!(is_token(&one) && is_token(&other) && one != other);
         assert!(!is_token("ekiden_") && !is_token(&one[1..]));

@@ -1,4 +1,4 @@
-//! Apps.
+//! Renders apps.
 
 use super::{counts, is_listed, readiness_check, readiness_results, task, task_failure, task_stats};
 use crate::from_wire::{DRIVER, SIZE, privileged};
@@ -11,16 +11,16 @@ use cluster::{
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
-/// What is printed beside an app's definition.
+/// Optional data to include with an app's definition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Embed {
-    /// How many instances it has, by state.
+    /// Instance counts by state.
     pub counts: bool,
-    /// The deployments that change it now.
+    /// Active deployments.
     pub deployments: bool,
-    /// Its instances.
+    /// Instances.
     pub tasks: bool,
-    /// Its last failure.
+    /// The last failure.
     pub last_task_failure: bool,
     /// Results of readiness checks.
     pub readiness: bool,
@@ -28,7 +28,7 @@ pub struct Embed {
     pub task_stats: bool,
 }
 
-/// Prints an app with what is asked for of its instances; counts and deployments are always there.
+/// Renders an app with the requested embeds. Counts and deployments are always included.
 pub fn app_info(state: &State, it: &App, embed: Embed, now: Moment) -> v2::AppInfo {
     let beside = beside(state, it, Embed { counts: true, deployments: true, ..embed }, now);
     v2::AppInfo {
@@ -45,7 +45,7 @@ pub fn app_info(state: &State, it: &App, embed: Embed, now: Moment) -> v2::AppIn
     }
 }
 
-/// Prints what is asked for of an app's instances.
+/// Renders only the requested embeds.
 pub fn beside(state: &State, it: &App, embed: Embed, now: Moment) -> v2::AppBeside {
     let counts = embed.counts.then(|| counts(state, it));
     let instances = || state.instances_of(it).filter(|it| is_listed(it));
@@ -65,7 +65,7 @@ pub fn beside(state: &State, it: &App, embed: Embed, now: Moment) -> v2::AppBesi
     }
 }
 
-/// Prints a definition.
+/// Renders a definition.
 pub fn app(version: &AppVersion) -> v2::App {
     let spec = &version.spec;
     let (run, policy) = (&spec.run, &spec.policy);
@@ -127,7 +127,7 @@ pub fn app(version: &AppVersion) -> v2::App {
     }
 }
 
-/// A definition as the base of an update: without what the API adds to it.
+/// Renders a definition as the base for an update, without the fields that the API adds.
 pub fn app_map(version: &AppVersion) -> Map<String, Value> {
     let Ok(Value::Object(mut fields)) = serde_json::to_value(app(version)) else { return Map::new() };
     fields.remove("version");
@@ -135,7 +135,7 @@ pub fn app_map(version: &AppVersion) -> Map<String, Value> {
     fields
 }
 
-/// Prints a health check, all defaults filled in: load balancers read each field.
+/// Renders a health check with all defaults filled in, because load balancers read every field.
 pub fn health_check(check: &HealthCheck) -> v2::HealthCheck {
     let (name, command, path, port, ignore_1xx) = match &check.kind {
         HealthKind::Http { path, port, tls, ignore_1xx } => {
@@ -160,7 +160,7 @@ pub fn health_check(check: &HealthCheck) -> v2::HealthCheck {
     }
 }
 
-/// The container, unless there is nothing to say of it: a command in the operator's image, on the host network.
+/// Renders the container. Returns `None` for a plain command in the default image.
 fn container(spec: &AppSpec) -> Option<v2::Container> {
     let run = &spec.run;
     if run.image.is_empty() && !run.mesos {
@@ -191,7 +191,7 @@ fn network(network: &Network) -> v2::Network {
     v2::Network { labels, mode: mode.to_owned(), name }
 }
 
-/// Prints a file that is fetched.
+/// Renders a fetched artifact.
 pub fn artifact(fetch: &Fetch) -> v2::Artifact {
     v2::Artifact {
         cache: fetch.cache,
@@ -226,7 +226,7 @@ fn secret_volume(it: &SecretVolume) -> v2::Volume {
     v2::Volume { container_path, external: None, host_path: None, mode: None, persistent: None, secret }
 }
 
-/// Prints an environment: of what is secret, by which name the definition knows it.
+/// Renders environment variables. Secret values appear as references.
 pub(super) fn env(
     plain: &BTreeMap<String, String>,
     secret: &BTreeMap<String, String>,
@@ -236,7 +236,7 @@ pub(super) fn env(
     plain.chain(secret).collect()
 }
 
-/// Prints which secrets a definition names.
+/// Renders a definition's secret references.
 pub(super) fn secrets(named: &BTreeMap<String, PathId>) -> BTreeMap<String, v2::SecretSource> {
     named.iter().map(|(name, it)| (name.clone(), v2::SecretSource { source: it.to_string() })).collect()
 }
@@ -266,8 +266,8 @@ fn port_mapping(port: &PortSpec) -> v2::PortMapping {
     }
 }
 
-/// A port that is required but left to the node is printed as 0: printing its service port would ask for that very
-/// host port when the definition is put back.
+/// Renders a required port that the node chooses as 0. Its service port would request that exact host port if the
+/// definition were resubmitted.
 fn port_definition(port: &PortSpec, required: bool) -> v2::PortDefinition {
     let left_to_node = required && port.host_port == WantedHostPort::Any;
     v2::PortDefinition {

@@ -1,11 +1,11 @@
-//! A snapshot of an app's data.
+//! Renders data snapshots.
 
 use super::app::mib;
 use crate::v3;
 use cluster::DataSnapshot;
 use model::protocol::DataState;
 
-/// Prints a snapshot that these nodes have.
+/// Renders a snapshot stored on these nodes.
 pub fn data(it: &DataSnapshot, state: DataState, nodes: Vec<String>) -> v3::DataSnapshot {
     let (status, reason) = match state {
         DataState::Kept => ("kept", None),

@@ -1,15 +1,14 @@
-//! Deployments, in Marathon's words.
+//! Renders deployments in Marathon's format.
 //!
-//! Marathon carries a deployment out in steps, one after another: stop what goes, start what is new, then scale and
-//! restart, first what others depend on. Ekiden's steps are the same, but that to start an app is no step of its own:
-//! it is told as one that is over at once.
+//! Marathon runs a deployment in sequential steps: stop removed apps, start new ones, then scale and restart in
+//! dependency order. Ekiden has no separate start step, so it reports one that completes immediately.
 
 use super::readiness_results;
 use crate::time;
 use crate::v2;
 use cluster::{AppId, Change, Deployment, State};
 
-/// Prints a deployment under way.
+/// Renders a deployment in progress.
 pub fn deployment(state: &State, it: &Deployment) -> v2::Deployment {
     let steps = steps(it);
     let current = current_step(it, &steps);
@@ -37,7 +36,7 @@ fn answers(state: &State, path: Option<&str>) -> Vec<v2::ReadinessResult> {
     app.map(|it| readiness_results(state, it)).unwrap_or_default()
 }
 
-/// Prints a deployment as events tell of it, and its current step.
+/// Renders a deployment's plan and current step for events.
 pub fn plan(it: &Deployment, light: bool) -> (v2::DeploymentPlan, v2::DeploymentStep) {
     let steps = steps(it);
     let current = current_step(it, &steps).min(steps.len().saturating_sub(1));
@@ -55,7 +54,7 @@ pub fn plan(it: &Deployment, light: bool) -> (v2::DeploymentPlan, v2::Deployment
     (plan, current)
 }
 
-/// Prints all that a deployment does, in order.
+/// Renders a deployment's steps in order.
 pub fn steps(deployment: &Deployment) -> Vec<v2::DeploymentStep> {
     let step = |of: &dyn Fn(&Change) -> Option<&'static str>| {
         let actions = deployment.changes.iter().filter_map(|(app, change)| {
@@ -78,10 +77,10 @@ fn action(what: &str, change: &Change) -> String {
     format!("{what}{}", if change.pod { "Pod" } else { "Application" })
 }
 
-/// The first step with an action that is not done, from 0; all are done: their number.
+/// Returns the index of the first unfinished step, or the number of steps if all are done.
 fn current_step(deployment: &Deployment, steps: &[v2::DeploymentStep]) -> usize {
     let is_done = |action: &v2::DeploymentAction| {
-        // An app is started the moment it is created, but not before all that goes is gone.
+        // A start action completes immediately, but only after the stop step.
         let path = action.app.as_deref().or(action.pod.as_deref());
         let settled = || deployment.changes.iter().any(|(app, it)| it.settled && Some(app.as_str()) == path);
         action.action.starts_with("Start") || settled()

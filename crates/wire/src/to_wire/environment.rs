@@ -1,4 +1,4 @@
-//! Environments, with where their apps are found.
+//! Renders environments and their apps' addresses.
 
 use super::summary::image;
 use super::task::host;
@@ -7,7 +7,7 @@ use cluster::scheduling::status;
 use cluster::{App, Environment, Moment, State, Timestamp};
 use model::catalog;
 
-/// Prints an environment.
+/// Renders an environment.
 pub fn environment(state: &State, it: &Environment, now: (Timestamp, Moment)) -> v3::Environment {
     v3::Environment {
         path: it.path.to_string(),

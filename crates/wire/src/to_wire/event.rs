@@ -1,4 +1,4 @@
-//! Events: what happened, in Marathon's words. One thing that happened is up to three events there.
+//! Converts cluster events to Marathon's events. One cluster event may produce several.
 
 use super::task::{addresses, host};
 use super::{app, health_check, instance_id, plan, task_id, task_state};
@@ -9,8 +9,8 @@ use cluster::{
     Principal, State, StopReason, Version,
 };
 
-/// The events that Marathon would send. `state` is one in which the event has happened; things that are no longer
-/// in it are told of by name. `light` leaves stand-ins for groups out of plans.
+/// Returns the events that Marathon would send. `state` must include the event; objects that no longer exist are
+/// reported by name only. `light` omits the placeholder groups from plans.
 pub fn events(state: &State, principal: &Principal, event: &Event, light: bool) -> Vec<EventBody> {
     match event {
         Event::AppPut { version, created } => {
@@ -70,7 +70,7 @@ pub fn events(state: &State, principal: &Principal, event: &Event, light: bool) 
     }
 }
 
-/// Health checks that came with a version, after those of the version before.
+/// Returns events for the health checks that a version removed and added.
 fn checks_changed(state: &State, version: &AppVersion, created: bool) -> Vec<EventBody> {
     let id = &version.spec.id;
     let before = state.app(id).filter(|_| !created).and_then(|it| it.versions.range(..version.version).next_back());
@@ -88,14 +88,14 @@ fn checks_changed(state: &State, version: &AppVersion, created: bool) -> Vec<Eve
     removed.into_iter().chain(added).collect()
 }
 
-/// Health checks of apps that a deployment removes.
+/// Returns events for the health checks of apps that a deployment removes.
 fn checks_removed(state: &State, deployment: &Deployment) -> Vec<EventBody> {
     let removed = deployment.changes.iter().filter(|(_, it)| it.to.is_none()).filter_map(|(app, _)| state.app(app));
     let checked = removed.filter(|it| !it.current.spec.policy.health_checks.is_empty());
     checked.map(|it| EventBody::RemoveHealthCheckEvent { app_id: it.id.to_string() }).collect()
 }
 
-/// An app or a pod that a user has defined.
+/// Returns the event for an app or pod that a user submitted.
 fn put(principal: &Principal, version: &AppVersion, created: bool) -> Vec<EventBody> {
     let Principal::User { address, .. } = principal else { return Vec::new() };
     let (client_ip, id) = (address.clone(), &version.spec.id);
@@ -119,7 +119,8 @@ fn started(principal: &Principal, deployment: &Deployment, light: bool) -> Vec<E
     events
 }
 
-/// The pods that a user's deployment removes; that of an app is told when its last instance has ended.
+/// Returns events for the pods that a user's deployment removes. An app's event is sent when its last instance has
+/// stopped.
 fn pods_deleted(principal: &Principal, deployment: &Deployment) -> Vec<EventBody> {
     let Principal::User { address, .. } = principal else { return Vec::new() };
     let deleted = deployment.changes.iter().filter(|(_, it)| it.pod && it.to.is_none());
@@ -130,7 +131,7 @@ fn pod_uri(id: &AppId) -> String {
     format!("/v2/pods{id}")
 }
 
-/// The group that has all that the deployment changes.
+/// Returns the deepest group that contains all of a deployment's changes.
 fn group_of(deployment: &Deployment) -> String {
     let groups = deployment.groups.iter().map(|(path, _)| path.clone());
     let mut changed = groups.chain(deployment.changes.keys().map(AppId::group));
@@ -190,7 +191,7 @@ fn status(state: &State, instance: &Instance, task_status: &str, message: &str) 
     ]
 }
 
-/// Marathon's own name for what Mesos calls `TASK_RUNNING`.
+/// Converts a Mesos task status to Marathon's condition name.
 pub(super) fn condition(task_status: &str) -> &'static str {
     match task_status {
         "TASK_STAGING" => "Staging",
@@ -231,15 +232,15 @@ fn stopping(state: &State, instance: &Instance) -> Vec<EventBody> {
     }
     let why = match reason {
         StopReason::Replaced => "replaced by a newer version",
-        StopReason::Surplus => "more instances than wanted",
+        StopReason::Surplus => "scaled down",
         StopReason::Removed => "its app was deleted",
         StopReason::Killed => "killed by a user",
-        StopReason::Unhealthy => "its health checks failed too often",
-        StopReason::Ended => "it had ended by itself",
+        StopReason::Unhealthy => "failed too many health checks",
+        StopReason::Ended => "exited on its own",
         StopReason::Lost => "its node was lost",
-        StopReason::Stuck => "it did not start in time",
-        StopReason::Drained => "another one takes its place on another node",
-        StopReason::Overdue => "it takes too long",
+        StopReason::Stuck => "did not start in time",
+        StopReason::Drained => "moved to another node",
+        StopReason::Overdue => "exceeded its time limit",
     };
     events.extend(status(state, instance, "TASK_KILLING", why));
     events
@@ -260,7 +261,7 @@ fn health(state: &State, instance: &Instance, before: Health) -> Vec<EventBody> 
     {
         events.push(EventBody::FailedHealthCheckEvent {
             app_id: instance.app.to_string(),
-            // Marathon puts the instance's id here.
+            // Marathon sends the instance ID here.
             task_id: instance_id(&instance.app, instance.id),
             instance_id: instance_id(&instance.app, instance.id),
             health_check: health_check(check),
@@ -287,15 +288,14 @@ fn health(state: &State, instance: &Instance, before: Health) -> Vec<EventBody> 
     events
 }
 
-/// The first check whose last result is a failure, and why it was one.
+/// Returns the index and cause of the first failing check.
 fn failing_check(instance: &Instance) -> Option<(usize, String)> {
     let failing = |it: &&cluster::CheckResult| !it.alive && it.last_failure.is_some();
     let n = instance.checks.iter().position(|it| failing(&it))?;
     Some((n, instance.checks[n].last_failure_cause.clone().unwrap_or_default()))
 }
 
-/// The instances of a node that was lost are unreachable; those of one that is ready run, and load balancers that
-/// took them out must hear of it.
+/// Reports a lost node's instances as unreachable, and a ready node's as running, so that load balancers add them back.
 fn node_changed(state: &State, node: &Node) -> Vec<EventBody> {
     let there = state.instances_on(node).filter(|it| !it.has_ended());
     let told = there.filter_map(|it| match node.status {

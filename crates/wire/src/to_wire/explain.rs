@@ -1,4 +1,4 @@
-//! Why something is as it is, and what would help, with the lines for a shell that go on from there.
+//! Explains the status of apps, deployments, instances and nodes, and suggests commands to run next.
 
 use super::own::{HELD, deployment_report, evidence, instance_counts, is_held};
 use super::{app_map, app_status, pod, task_id};
@@ -19,10 +19,10 @@ use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// So many apps are named where the next thing to do is to look at each.
+/// Maximum number of apps in the suggested commands.
 const NEXT_MAX: usize = 5;
 
-/// Why an app is as it is, node by node, and what would place what it misses.
+/// Explains an app's status per node and suggests changes that would place its missing instances.
 pub fn explanation(state: &State, app: &App, now: Moment) -> v3::Explanation {
     let how = status::of(state, app, now);
     let waiting = explain::app(state, app, now);
@@ -63,7 +63,7 @@ pub fn explanation(state: &State, app: &App, now: Moment) -> v3::Explanation {
     }
 }
 
-/// What draining this node would do.
+/// Renders a drain plan.
 pub fn drain(state: &State, node: &NodeId, it: &Evacuation) -> v3::Drain {
     let moves = it.moves.iter().map(|(app, to)| v3::Move {
         app: app.to_string(),
@@ -71,8 +71,8 @@ pub fn drain(state: &State, node: &NodeId, it: &Evacuation) -> v3::Drain {
     });
     let stays = it.stays.iter().map(|Stay { app, n, why }| {
         let (why, remedies) = match why {
-            Why::Volume => ("its volumes are there".to_owned(), &[][..]),
-            Why::Job => ("it is a job, which ends by itself".to_owned(), &[][..]),
+            Why::Volume => ("its volumes are on this node".to_owned(), &[][..]),
+            Why::Job => ("it is a job and runs to completion".to_owned(), &[][..]),
             Why::NoPlace(refused, remedies) => (no_place(refused, node), &remedies[..]),
         };
         let live = state.live_app(app);
@@ -82,7 +82,7 @@ pub fn drain(state: &State, node: &NodeId, it: &Evacuation) -> v3::Drain {
     v3::Drain { moves: moves.collect(), stays: stays.collect() }
 }
 
-/// Why no node but this one takes an app, by the first that does not for each reason.
+/// Explains why no other node accepts an app, with one example node per reason.
 fn no_place(it: &Waiting, own: &NodeId) -> String {
     let mut reasons = BTreeMap::new();
     for (node, reason, detail) in it.nodes.iter().filter(|(node, ..)| node != own) {
@@ -92,18 +92,18 @@ fn no_place(it: &Waiting, own: &NodeId) -> String {
     if reasons.is_empty() {
         "there is no other node".to_owned()
     } else {
-        format!("no other node takes it ({})", reasons.join("; "))
+        format!("no other node can run it ({})", reasons.join("; "))
     }
 }
 
-/// Prints a change that would help.
+/// Renders a suggested change.
 fn suggestion(app: &App, remedy: &Remedy) -> v3::Suggestion {
     let version = AppVersion { spec: remedy.spec.clone(), ..(*app.current).clone() };
     let is_pod = app.current.spec.run.pod.is_some();
     let (before, after) = [&*app.current, &version].map(|it| definition(it, is_pod)).into();
     let mut assigned = Vec::new();
     assign(&before, &after, "", &mut assigned);
-    // Its own deployment holds it mostly.
+    // The app is usually locked by its own deployment.
     let force = if app.deployment.is_some() { " --force" } else { "" };
     let command = format!("ekiden app update {} {}{force}", app.id, assigned.join(" "));
     v3::Suggestion {
@@ -117,7 +117,7 @@ fn definition(version: &AppVersion, is_pod: bool) -> Value {
     if is_pod { serde_json::to_value(pod(version)).unwrap_or_default() } else { Value::Object(app_map(version)) }
 }
 
-/// The merge patch (RFC 7396) that makes one value of another.
+/// Returns the merge patch (RFC 7396) from `before` to `after`.
 fn patch(before: &Value, after: &Value) -> Value {
     let (Value::Object(before), Value::Object(after)) = (before, after) else { return after.clone() };
     let gone = before.keys().filter(|it| !after.contains_key(*it)).map(|it| (it.clone(), Value::Null));
@@ -126,7 +126,7 @@ fn patch(before: &Value, after: &Value) -> Value {
     Value::Object(changed.chain(gone).collect::<Map<_, _>>())
 }
 
-/// The same as `ekiden app update` takes it: each place that differs, with its value.
+/// Collects the differences as `path=value` arguments for `ekiden app update`.
 fn assign(before: &Value, after: &Value, place: &str, assigned: &mut Vec<String>) {
     let at = |name: &str| if place.is_empty() { name.to_owned() } else { format!("{place}.{name}") };
     match (before, after) {
@@ -148,7 +148,7 @@ fn assign(before: &Value, after: &Value, place: &str, assigned: &mut Vec<String>
     }
 }
 
-/// What is changed, in words.
+/// Describes a suggested change.
 fn words(fix: &Fix) -> String {
     let cores = |milli: u64| milli as f64 / 1000.0;
     match fix {
@@ -167,19 +167,19 @@ fn words(fix: &Fix) -> String {
     }
 }
 
-/// What a deployment waits for, or why it ended as it did.
+/// Explains what a deployment is waiting for, or its outcome.
 pub fn deployment_account(state: &State, it: &Deployment, now: Moment) -> v3::Account {
     let report = deployment_report(state, it, now);
     let because = match report.status.as_str() {
-        "succeeded" => vec!["every change is as wanted".to_owned()],
-        "superseded" => vec![format!("a later change took over: {}", report.by.unwrap_or_default())],
-        "rolledBack" => vec![format!("somebody had it rolled back: {}", report.by.unwrap_or_default())],
-        "cancelled" => vec!["somebody ended it; what it had done by then stays".to_owned()],
+        "succeeded" => vec!["all changes are complete".to_owned()],
+        "superseded" => vec![format!("superseded by deployment {}", report.by.unwrap_or_default())],
+        "rolledBack" => vec![format!("rolled back on request by deployment {}", report.by.unwrap_or_default())],
+        "cancelled" => vec!["cancelled on request; completed changes were not reverted".to_owned()],
         "failed" => {
-            let back = report.by.map(|by| format!("it is rolled back: {by}"));
+            let back = report.by.map(|by| format!("rolled back by deployment {by}"));
             report.waiting.into_iter().chain(back).collect()
         }
-        _ if report.waiting.is_empty() => vec!["it goes on".to_owned()],
+        _ if report.waiting.is_empty() => vec!["in progress".to_owned()],
         _ => report.waiting,
     };
     let open = it.changes.iter().filter(|(_, it)| !it.settled).filter_map(|(app, _)| state.live_app(app));
@@ -197,7 +197,7 @@ pub fn deployment_account(state: &State, it: &Deployment, now: Moment) -> v3::Ac
     }
 }
 
-/// How an instance is, or why it ended; none if nothing is known of it any more.
+/// Explains an instance's status or why it terminated. Returns `None` if no record of it remains.
 pub fn instance_account(state: &State, id: InstanceId, now: Moment) -> Option<v3::Account> {
     let failures = state.apps().filter_map(|it| Some((&it.id, it.last_failure.as_ref()?)));
     let kept = state.deployments().flat_map(|it| &it.failures);
@@ -227,18 +227,18 @@ fn failure_in_words(it: &Failure) -> String {
     format!("on {}: {}", it.node, it.message)
 }
 
-/// How one is that has not ended.
+/// Returns the status, its start time and the reasons for an instance that has not terminated.
 fn alive(state: &State, it: &Instance, now: Moment) -> (&'static str, Option<cluster::Timestamp>, Vec<String>) {
     let node = &it.node;
     if state.is_unreachable(it) {
         let since = state.node(node).and_then(|it| it.lost_since());
-        return ("lost", since, vec![format!("its node {node} is lost; it may still run")]);
+        return ("lost", since, vec![format!("its node {node} is lost; the container may still be running")]);
     }
     if let Goal::Stop(reason) = it.goal {
         return ("ending", None, vec![format!("on {node}: {}", stop_in_words(reason))]);
     }
     if it.condition == Condition::Staging {
-        let doing = if it.message.is_empty() { "its agent has not spoken of it yet" } else { &it.message };
+        let doing = if it.message.is_empty() { "its agent has not reported it yet" } else { &it.message };
         return ("starting", Some(it.launched_at), vec![format!("on {node}: {doing}")]);
     }
     let cause = it.checks.iter().filter(|it| !it.alive).find_map(|it| it.last_failure_cause.as_ref());
@@ -248,27 +248,27 @@ fn alive(state: &State, it: &Instance, now: Moment) -> (&'static str, Option<clu
         Health::Healthy => "healthy",
         Health::Unknown => "running",
     };
-    let failing = cause.filter(|_| status == "unhealthy").map(|it| format!("its health check fails: {it}"));
+    let failing = cause.filter(|_| status == "unhealthy").map(|it| format!("its health check is failing: {it}"));
     let because = failing.or_else(|| waits.map(|it| format!("instances like this one {it}")));
     (status, it.started_at, because.into_iter().collect())
 }
 
 const fn stop_in_words(reason: StopReason) -> &'static str {
     match reason {
-        StopReason::Replaced => "a newer version took its place",
-        StopReason::Surplus => "there were more than wanted",
+        StopReason::Replaced => "replaced by a newer version",
+        StopReason::Surplus => "scaled down",
         StopReason::Removed => "its app was deleted",
-        StopReason::Killed => "somebody killed it",
-        StopReason::Unhealthy => "its health checks failed too often",
-        StopReason::Ended => "it had ended by itself, and its container is removed",
-        StopReason::Lost => "its node was lost, and another one took its place",
-        StopReason::Stuck => "it did not start in time",
-        StopReason::Drained => "its node was drained or it was told to move, and another one took its place elsewhere",
-        StopReason::Overdue => "it was a job's, and took longer than a try of it may take",
+        StopReason::Killed => "killed by a user",
+        StopReason::Unhealthy => "failed too many health checks",
+        StopReason::Ended => "exited on its own; removing its container",
+        StopReason::Lost => "replaced because its node was lost",
+        StopReason::Stuck => "did not start in time",
+        StopReason::Drained => "moved to another node by a drain or rebalance",
+        StopReason::Overdue => "exceeded the job's time limit per attempt",
     }
 }
 
-/// Why a node takes nothing new, or is tried with care.
+/// Explains why a node accepts no new instances or is on probation.
 pub fn node_account(state: &State, held: Option<&Held>, node: &Node, now: Moment) -> v3::Account {
     let address = &node.description.address;
     let seconds = |until: Moment| until.since_ms(now).div_ceil(1000);
@@ -276,10 +276,10 @@ pub fn node_account(state: &State, held: Option<&Held>, node: &Node, now: Moment
     let mut next = Vec::new();
     let (status, since) = match &node.status {
         NodeStatus::Lost { since, .. } => {
-            because.push("its agent has not been heard of for too long; its containers may still run".to_owned());
+            because.push("its agent's heartbeat timed out; its containers may still be running".to_owned());
             let waiting = state.instances_on(node).filter(|it| it.is_wanted()).count();
             if waiting > 0 {
-                because.push(format!("{waiting} instances on it shall run, and have no successor yet"));
+                because.push(format!("{waiting} of its instances have not been replaced yet"));
             }
             next.push(format!("ssh {address} systemctl status ekiden-agent"));
             ("lost", Some(*since))
@@ -290,7 +290,7 @@ pub fn node_account(state: &State, held: Option<&Held>, node: &Node, now: Moment
             ("silent", held.map(|it| it.since))
         }
         NodeStatus::Degraded { reason } => {
-            because.push(format!("its agent says that nothing new would start: {reason}"));
+            because.push(format!("its agent reports that it cannot start containers: {reason}"));
             next.push(format!("ssh {address} journalctl -u ekiden-agent -n 50"));
             ("degraded", None)
         }
@@ -307,9 +307,9 @@ pub fn node_account(state: &State, held: Option<&Held>, node: &Node, now: Moment
             trust => {
                 because.extend(node.degraded());
                 because.push(match trust {
-                    Trust::Rests(until) => format!("it rests, and is tried again in {} s", seconds(until)),
-                    Trust::Trial { taken: true } => "it is being tried with one instance".to_owned(),
-                    _ => "it is tried with the next instance that fits".to_owned(),
+                    Trust::Rests(until) => format!("it is backing off and will be retried in {} s", seconds(until)),
+                    Trust::Trial { taken: true } => "it is being tested with one instance".to_owned(),
+                    _ => "it will be tested with the next instance that fits".to_owned(),
                 });
                 next.push(format!("ssh {address} journalctl -u ekiden-agent -n 50"));
                 ("degraded", None)
@@ -319,11 +319,11 @@ pub fn node_account(state: &State, held: Option<&Held>, node: &Node, now: Moment
     for (cause, it) in node.trouble.iter().flat_map(|it| &it.failures) {
         let (n, ago) = (it.remembered(now), now.since_ms(it.at) / 1000);
         if n > 0 {
-            because.push(format!("{n} times lately {cause}, last {ago} s ago: {}", it.words));
+            because.push(format!("{n} recent failures ({cause}), most recently {ago} s ago: {}", it.words));
         }
     }
     if !node.orphans.is_empty() {
-        because.push(format!("{} containers on it are nobody's", node.orphans.len()));
+        because.push(format!("it has {} orphaned containers", node.orphans.len()));
         next.push("ekiden orphan list".to_owned());
     }
     let since = since.map(time::print);

@@ -1,4 +1,4 @@
-//! What a change would do.
+//! Renders dry run results.
 
 use super::{app, pod};
 use crate::diff;
@@ -8,7 +8,7 @@ use cluster::AppVersion;
 use cluster::dry_run::foresight::{Foreseen, Foresight, Warning};
 use serde_json::{Map, Value};
 
-/// Prints what was foreseen; what belongs to the request is for others to add.
+/// Renders a dry run. The caller adds the request-specific fields.
 pub fn foresight(it: &Foresight) -> Plan {
     let apps: Vec<PlannedApp> = it.apps.iter().map(foreseen).collect();
     Plan { changes: apps.len() as u32, apps, waiting: it.waiting.clone(), goes_on: it.goes_on, ..Plan::default() }
@@ -54,11 +54,11 @@ fn definition(version: &AppVersion) -> Map<String, Value> {
         serde_json::to_value(app(version))
     };
     let mut fields = if let Ok(Value::Object(fields)) = printed { fields } else { Map::new() };
-    // No field of Marathon's, and what a refresh changes all the same.
+    // Not a Marathon field, but a refresh changes it.
     if !version.spec.run.digests.is_empty() {
         fields.insert("digests".to_owned(), serde_json::to_value(&version.spec.run.digests).unwrap_or_default());
     }
-    // Nor this: who is deployed anew because another one is found elsewhere now is told so.
+    // Also not a Marathon field. It shows why an app is redeployed when a dependency's address changes.
     if !version.spec.run.addresses.is_empty() {
         fields.insert("addresses".to_owned(), serde_json::to_value(&version.spec.run.addresses).unwrap_or_default());
     }
@@ -68,9 +68,9 @@ fn definition(version: &AppVersion) -> Map<String, Value> {
 fn warning(it: &Warning) -> String {
     match it {
         Warning::MutableImage { image } => {
-            format!("the image '{image}' may be another one tomorrow: name a version of it")
+            format!("the tag of image '{image}' may change; use a versioned tag")
         }
-        Warning::NoHealthCheck => "it has no health check: an instance that hangs counts as one that serves".to_owned(),
-        Warning::OneInstance => "it has one instance: when that ends there is none for a while".to_owned(),
+        Warning::NoHealthCheck => "no health check: a hung instance counts as healthy".to_owned(),
+        Warning::OneInstance => "only one instance: the app is unavailable while it is replaced".to_owned(),
     }
 }

@@ -1,4 +1,4 @@
-//! Groups: the tree that the paths of apps make, with what users said of its branches.
+//! Renders the group tree, built from app paths and explicit group definitions.
 
 use super::Embed;
 use crate::time;
@@ -8,27 +8,27 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// What is printed of each group.
+/// Optional data to include with each group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GroupEmbed {
-    /// The groups in it.
+    /// Subgroups.
     pub groups: bool,
-    /// Its apps.
+    /// Apps.
     pub apps: bool,
-    /// Its pods.
+    /// Pods.
     pub pods: bool,
-    /// What of each app.
+    /// Embeds for each app.
     pub app: Embed,
 }
 
-/// A group, at any depth, and everything in it.
+/// A group and all its descendants.
 #[derive(Debug)]
 pub struct Tree {
     top: PathId,
     branches: BTreeMap<PathId, Branch>,
 }
 
-/// What is in one group itself.
+/// The direct contents of one group.
 #[derive(Debug, Default)]
 struct Branch {
     apps: Vec<Piece>,
@@ -39,7 +39,7 @@ struct Branch {
 }
 
 impl Tree {
-    /// A group as it is. One pass over its apps.
+    /// Builds the current tree in one pass over the apps.
     pub fn now(state: &State, top: &PathId) -> Self {
         let mut tree = Self::empty(top);
         for group in state.groups().filter(|it| it.id == *top || top.contains(it.id.as_str())) {
@@ -66,7 +66,7 @@ impl Tree {
         tree
     }
 
-    /// A group as it was at a version of the tree.
+    /// Builds the tree at an earlier version.
     pub fn then(state: &State, top: &PathId, version: Version) -> Self {
         let mut tree = Self::empty(top);
         for (path, spec) in state.groups_at(top, version) {
@@ -111,7 +111,7 @@ impl Tree {
         }
     }
 
-    /// Gives every branch its parent, and every parent the newest version inside it.
+    /// Links each branch to its parent and propagates the newest version upward.
     fn connected(mut self) -> Self {
         let paths: Vec<PathId> = self.branches.keys().cloned().collect();
         for path in &paths {
@@ -123,7 +123,7 @@ impl Tree {
         for path in &inside {
             self.branch(&path.parent()).groups.push(path.clone());
         }
-        // What is inside a path stands behind it.
+        // Descendants sort after their ancestors.
         for path in inside.iter().rev() {
             let version = self.branch(path).version;
             let parent = self.branch(&path.parent());
@@ -132,12 +132,12 @@ impl Tree {
         self
     }
 
-    /// When it, or something in it, last changed.
+    /// Returns the time of the last change in the tree.
     pub fn version(&self) -> Version {
         self.branches.get(&self.top).map_or(Timestamp(0), |it| it.version)
     }
 
-    /// Its JSON, with the apps still to be printed.
+    /// Returns the tree as JSON pieces. Apps are serialized later.
     pub fn pieces(mut self, embed: GroupEmbed) -> Vec<Piece> {
         let mut pieces = Vec::new();
         let top = self.top.clone();

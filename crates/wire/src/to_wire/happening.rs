@@ -1,4 +1,4 @@
-//! What happens, in sentences, for those who follow it.
+//! Renders cluster events with readable messages, for `/v3/events`.
 
 use super::{status, task_id};
 use crate::time;
@@ -7,7 +7,7 @@ use cluster::{
     AppId, Condition, Deployment, Event, Goal, Health, Instance, Lock, LockEnd, NodeStatus, Outcome, PathId, StopReason,
 };
 
-/// What events are called, in the order in which `docs/watching.md` lists them.
+/// The event types, in the order of `docs/watching.md`.
 pub const TYPES: [&str; 42] = [
     "app-created",
     "app-changed",
@@ -53,11 +53,10 @@ pub const TYPES: [&str; 42] = [
     "reset",
 ];
 
-/// The event after which nothing is of a deployment any more.
+/// The last event of a deployment.
 pub const DEPLOYMENT_ENDED: &str = "deployment-ended";
 
-/// Tells an event; none where it is of no use to anybody but the cluster itself. When it was, and who asked for it, is for
-/// others to add.
+/// Renders an event, or returns `None` for an internal one. The caller adds the time and the user.
 pub fn happening(event: &Event) -> Option<v3::ClusterEvent> {
     let told = match event {
         Event::AppPut { version, created } => v3::ClusterEvent {
@@ -68,23 +67,23 @@ pub fn happening(event: &Event) -> Option<v3::ClusterEvent> {
             )
         },
         Event::AppRemoved { app } => {
-            v3::ClusterEvent { app: Some(app.to_string()), ..said("app-removed", "it is gone") }
+            v3::ClusterEvent { app: Some(app.to_string()), ..said("app-removed", "removed") }
         }
         Event::DeploymentStarted { deployment } => {
             let (n_apps, n_steps) = (deployment.changes.len(), deployment.n_steps() as usize);
-            let message = format!("it changes {}, in {}", count(n_apps, "app"), count(n_steps, "step"));
+            let message = format!("changes {} in {}", count(n_apps, "app"), count(n_steps, "step"));
             of_deployment(deployment, "deployment-started", message)
         }
         Event::DeploymentStepped { deployment } => {
-            let message = format!("step {} of {} begins", deployment.step, deployment.n_steps());
+            let message = format!("step {} of {} started", deployment.step, deployment.n_steps());
             of_deployment(deployment, "deployment-stepped", message)
         }
         Event::DeploymentSettled { deployment, app } => v3::ClusterEvent {
             app: Some(app.to_string()),
-            ..of_deployment(deployment, "deployment-settled", "it is as wanted")
+            ..of_deployment(deployment, "deployment-settled", "reached its desired state")
         },
-        Event::DeploymentPaused { deployment } => of_deployment(deployment, "deployment-paused", "it is held"),
-        Event::DeploymentContinued { deployment } => of_deployment(deployment, "deployment-continued", "it goes on"),
+        Event::DeploymentPaused { deployment } => of_deployment(deployment, "deployment-paused", "paused"),
+        Event::DeploymentContinued { deployment } => of_deployment(deployment, "deployment-continued", "resumed"),
         Event::DeploymentEnded { deployment } => {
             let message = match &deployment.outcome {
                 Some(Outcome::Failed { reason, .. }) => format!("failed: {reason}"),
@@ -95,29 +94,29 @@ pub fn happening(event: &Event) -> Option<v3::ClusterEvent> {
         Event::PlacementFailed { app, reason } => {
             v3::ClusterEvent { app: Some(app.to_string()), ..said("placement-failed", &**reason) }
         }
-        Event::InstanceLaunched { instance } => of_instance(instance, "instance-launched", "it was placed"),
+        Event::InstanceLaunched { instance } => of_instance(instance, "instance-launched", "placed on a node"),
         Event::InstanceStopping { instance } => of_instance(instance, "instance-stopping", why(instance)),
-        Event::InstanceRemoved { instance } => of_instance(instance, "instance-removed", "its container is gone"),
+        Event::InstanceRemoved { instance } => of_instance(instance, "instance-removed", "container removed"),
         Event::InstanceEntered { instance, command } => {
-            of_instance(instance, "instance-entered", format!("a user runs `{command}` in it"))
+            of_instance(instance, "instance-entered", format!("a user ran `{command}` in the container"))
         }
         Event::InstanceChanged { instance } => match &instance.condition {
-            Condition::Running => of_instance(instance, "instance-running", "it runs"),
+            Condition::Running => of_instance(instance, "instance-running", "container started"),
             Condition::Ended(end) => of_instance(instance, "instance-exited", &*end.message),
             Condition::Staging => return None,
         },
         Event::HealthChanged { instance, .. } => match instance.health {
-            Health::Healthy => of_instance(instance, "instance-healthy", "it passes its health checks"),
+            Health::Healthy => of_instance(instance, "instance-healthy", "health checks are passing"),
             Health::Unhealthy | Health::Failed => {
                 let cause = instance.checks.iter().filter(|it| !it.alive).find_map(|it| it.last_failure_cause.as_ref());
-                of_instance(instance, "instance-unhealthy", cause.map_or("it fails its health checks", |it| it))
+                of_instance(instance, "instance-unhealthy", cause.map_or("health checks are failing", |it| it))
             }
             Health::Unknown => return None,
         },
         Event::RunChanged { app, run } => {
             let number = run.number;
             let told = match &run.end {
-                None => said("run-started", format!("run {number} begins")),
+                None => said("run-started", format!("run {number} started")),
                 Some(end) => {
                     let why = if end.message.is_empty() { String::new() } else { format!(": {}", end.message) };
                     said("run-ended", format!("run {number} {}{why}", end.outcome.words()))
@@ -126,87 +125,87 @@ pub fn happening(event: &Event) -> Option<v3::ClusterEvent> {
             v3::ClusterEvent { app: Some(app.to_string()), ..told }
         }
         Event::LockTaken { lock } => {
-            of_lock(lock, "lock-taken", format!("{} has it{}", lock.owner, because(&lock.reason)))
+            of_lock(lock, "lock-taken", format!("acquired by {}{}", lock.owner, because(&lock.reason)))
         }
         Event::LockEnded { lock, how } => {
             let message = match how {
-                LockEnd::Expired => "its time is over".to_owned(),
-                LockEnd::Released { by } => format!("{by} has ended it"),
-                LockEnd::Broken { by, reason } => format!("{by} has broken it{}", because(reason)),
-                LockEnd::Gone => "there is nothing left to hold".to_owned(),
+                LockEnd::Expired => "lock expired".to_owned(),
+                LockEnd::Released { by } => format!("released by {by}"),
+                LockEnd::Broken { by, reason } => format!("broken by {by}{}", because(reason)),
+                LockEnd::Gone => "the locked path was removed".to_owned(),
             };
             of_lock(lock, "lock-ended", message)
         }
         Event::MemberAdded { id, member } => {
-            said("member-added", format!("member {id} belongs to the control plane, at {}", member.link))
+            said("member-added", format!("server {id} joined the cluster at {}", member.link))
         }
-        Event::MemberRemoved { id } => said("member-removed", format!("member {id} does not belong to it any more")),
+        Event::MemberRemoved { id } => said("member-removed", format!("server {id} was removed from the cluster")),
         Event::TokenAdded { token } => {
-            let how = if token.of_login { " has logged in, and" } else { "" };
-            let message = format!("'{}'{how} is {} of '{}'", token.name, token.role, token.scope);
+            let how = if token.of_login { " logged in and" } else { "" };
+            let message = format!("'{}'{how} has the role {} in '{}'", token.name, token.role, token.scope);
             v3::ClusterEvent { app: Some(token.scope.to_string()), ..said("token-added", message) }
         }
         Event::TokenRevoked { token } => {
             let message = if token.of_login {
-                format!("a login of '{}' has ended", token.name)
+                format!("a session of '{}' ended", token.name)
             } else {
-                format!("'{}' has none any more", token.name)
+                format!("the token of '{}' was revoked", token.name)
             };
             v3::ClusterEvent { app: Some(token.scope.to_string()), ..said("token-revoked", message) }
         }
         Event::SecretSet { path, version, created } => {
-            let what = if *created { "it is new" } else { "it has another value" };
-            let message = format!("{what}, of version {}", time::print(*version));
+            let what = if *created { "created" } else { "updated" };
+            let message = format!("{what}, version {}", time::print(*version));
             v3::ClusterEvent { app: Some(path.to_string()), ..said("secret-set", message) }
         }
         Event::SecretRemoved { path } => {
-            v3::ClusterEvent { app: Some(path.to_string()), ..said("secret-removed", "it is gone") }
+            v3::ClusterEvent { app: Some(path.to_string()), ..said("secret-removed", "removed") }
         }
         Event::RunPolicyChanged { path, there } => {
-            let what = if *there { "it says what apps may ask for" } else { "it is gone" };
+            let what = if *there { "policy set" } else { "policy removed" };
             v3::ClusterEvent { app: Some(path.to_string()), ..said("run-policy-changed", what) }
         }
         Event::ReleaseAdded { project, release } => {
-            let message = format!("release {} is there", release.name);
+            let message = format!("release {} created", release.name);
             v3::ClusterEvent { app: Some(project.to_string()), ..said("release-added", message) }
         }
         Event::PerfReportAdded { app, .. } => {
-            v3::ClusterEvent { app: Some(app.to_string()), ..said("perf-report-added", "a build was compared") }
+            v3::ClusterEvent { app: Some(app.to_string()), ..said("perf-report-added", "performance report added") }
         }
         Event::EnvironmentPut { environment: it } => {
-            let base = it.base.as_ref().map(|it| format!(", and has what it lacks of '{it}'")).unwrap_or_default();
-            let message = format!("it is {}'s{base}", it.owner);
+            let base = it.base.as_ref().map(|it| format!(", based on '{it}'")).unwrap_or_default();
+            let message = format!("owned by {}{base}", it.owner);
             v3::ClusterEvent { app: Some(it.path.to_string()), ..said("environment-put", message) }
         }
         Event::EnvironmentEnding { environment: it } => {
             let message =
-                format!("{}'s ends within the hour, with all data in it, unless somebody extends it", it.owner);
+                format!("{}'s environment and all its data will be removed within an hour unless it is extended", it.owner);
             v3::ClusterEvent { app: Some(it.path.to_string()), ..said("environment-ending", message) }
         }
         Event::EnvironmentEnded { environment: it } => {
-            v3::ClusterEvent { app: Some(it.path.to_string()), ..said("environment-ended", "nothing of it is left") }
+            v3::ClusterEvent { app: Some(it.path.to_string()), ..said("environment-ended", "environment removed") }
         }
         Event::NodeChanged { node } => {
             let told = match (&node.status, node.degraded()) {
-                (NodeStatus::Lost { .. }, _) => said("node-lost", "its agent was not heard of for too long"),
+                (NodeStatus::Lost { .. }, _) => said("node-lost", "heartbeat timed out"),
                 (_, degraded) if let Some(cordon) = &node.cordon => {
-                    let also = degraded.map(|it| format!("; it is degraded: {it}")).unwrap_or_default();
+                    let also = degraded.map(|it| format!("; also degraded: {it}")).unwrap_or_default();
                     said(
                         if cordon.drains { "node-draining" } else { "node-cordoned" },
                         format!("it {}{also}", cordon.told()),
                     )
                 }
                 (_, Some(reason)) => said("node-degraded", reason),
-                _ => said("node-ready", "it takes instances"),
+                _ => said("node-ready", "accepting instances"),
             };
             v3::ClusterEvent { node: Some(node.id().to_string()), ..told }
         }
         Event::NodeRemoved { node } => v3::ClusterEvent {
             node: Some(node.to_string()),
-            ..said("node-removed", "it has another name, or was forgotten")
+            ..said("node-removed", "renamed or removed")
         },
         Event::OrphansChanged { node } => {
-            let message = "containers that nobody asked for were found there, or are gone";
+            let message = "orphaned containers were found or removed";
             v3::ClusterEvent { node: Some(node.to_string()), ..said("node-strangers", message) }
         }
         Event::GroupChanged { .. }
@@ -219,7 +218,7 @@ pub fn happening(event: &Event) -> Option<v3::ClusterEvent> {
     Some(told)
 }
 
-/// Whether an event is about an app, or one in this group.
+/// Returns whether an event concerns this app, or this group and its contents.
 pub fn is_about(event: &Event, path: &PathId) -> bool {
     let is_in = |it: &AppId| is_within(path, it.as_str());
     match event {
@@ -273,7 +272,7 @@ fn is_within(path: &PathId, id: &str) -> bool {
 }
 
 fn said(kind: &str, message: impl Into<String>) -> v3::ClusterEvent {
-    debug_assert!(TYPES.contains(&kind), "who follows events cannot ask for '{kind}'");
+    debug_assert!(TYPES.contains(&kind), "event type '{kind}' is missing from TYPES");
     v3::ClusterEvent { kind: kind.to_owned(), message: message.into(), ..v3::ClusterEvent::default() }
 }
 
@@ -301,18 +300,18 @@ fn because(reason: &str) -> String {
 
 const fn why(instance: &Instance) -> &'static str {
     match instance.goal {
-        Goal::Run => "it ends",
+        Goal::Run => "stopping",
         Goal::Stop(reason) => match reason {
-            StopReason::Replaced => "it is replaced",
-            StopReason::Surplus => "fewer are wanted",
-            StopReason::Removed => "its app goes",
-            StopReason::Ended => "it has ended by itself",
+            StopReason::Replaced => "replaced by a newer version",
+            StopReason::Surplus => "scaled down",
+            StopReason::Removed => "its app is being removed",
+            StopReason::Ended => "exited on its own",
             StopReason::Lost => "its node is lost",
-            StopReason::Unhealthy => "it failed its health checks",
-            StopReason::Stuck => "it did not start in time",
-            StopReason::Drained => "another one takes its place on another node",
-            StopReason::Overdue => "it takes too long",
-            StopReason::Killed => "a user ended it",
+            StopReason::Unhealthy => "failed its health checks",
+            StopReason::Stuck => "did not start in time",
+            StopReason::Drained => "moved to another node",
+            StopReason::Overdue => "exceeded its time limit",
+            StopReason::Killed => "killed by a user",
         },
     }
 }

@@ -1,4 +1,4 @@
-//! Ekiden's own `/v3`.
+//! Renders nodes, deployments, diagnostics and locks for `/v3`.
 
 use super::{is_listed, task};
 use crate::v2::{LockingDeployment, Number};
@@ -11,16 +11,17 @@ use cluster::{
 use control::Held;
 use model::protocol::task_id;
 
-/// Why a silent node is not given up.
+/// The reason shown for an unresponsive node while the node-loss circuit breaker is open.
 pub(super) const HELD: &str =
-    "its agent is not heard of, as are those of most nodes: none is given up, and nothing is replaced";
+    "its agent and most others are unresponsive, so the node-loss circuit breaker is open and no instances are \
+     replaced";
 
-/// Whether a node is one of those that are not given up, because most are silent.
+/// Returns whether the circuit breaker keeps this node from being marked as lost.
 pub(super) fn is_held(held: Option<&Held>, node: &NodeId) -> bool {
     held.is_some_and(|it| it.silent.contains(node))
 }
 
-/// Prints a node, with its instances where asked for.
+/// Renders a node, optionally with its instances.
 pub fn node(state: &State, held: Option<&Held>, it: &Node, with_tasks: bool) -> v3::Node {
     let (status, reason, lost_since) = match (&it.status, it.degraded()) {
         (NodeStatus::Lost { since, .. }, _) => ("lost", None, Some(time::print(*since))),
@@ -68,7 +69,7 @@ fn cordon(state: &State, it: &Cordon) -> v3::Cordon {
     }
 }
 
-/// Prints whether silent nodes are given up.
+/// Renders the state of the node-loss circuit breaker.
 pub fn breaker(state: &State, held: Option<Held>) -> v3::Breaker {
     let (silent, since) = held.map(|it| (it.silent, time::print(it.since))).unzip();
     let silent: Vec<NodeId> = silent.unwrap_or_default();
@@ -82,7 +83,7 @@ pub fn breaker(state: &State, held: Option<Held>) -> v3::Breaker {
     }
 }
 
-/// Prints the containers on a node that no assignment covers.
+/// Renders a node's orphaned containers.
 pub fn orphans(node: &Node) -> impl Iterator<Item = v3::Orphan> + '_ {
     node.orphans.iter().map(|(id, it)| v3::Orphan {
         id: id.to_string(),
@@ -101,7 +102,7 @@ fn resources(it: &Resources) -> v3::Resources {
     v3::Resources { cpus: Number(it.cpu_milli as f64 / 1000.0), mem: mib(it.memory_bytes), disk: mib(it.disk_bytes) }
 }
 
-/// Prints a deployment, under way or ended.
+/// Renders an active or finished deployment.
 pub fn deployment_report(state: &State, it: &Deployment, now: Moment) -> v3::Deployment {
     let by = match &it.outcome {
         Some(Outcome::Superseded { by } | Outcome::RolledBack { by }) => Some(*by),
@@ -143,7 +144,7 @@ pub fn deployment_report(state: &State, it: &Deployment, now: Moment) -> v3::Dep
     }
 }
 
-/// How a deployment is, in a word.
+/// Returns a deployment's status name.
 pub fn status(it: &Deployment) -> &'static str {
     match &it.outcome {
         None => "running",
@@ -155,7 +156,7 @@ pub fn status(it: &Deployment) -> &'static str {
     }
 }
 
-/// What a CI job ends with; `ekiden deploy --wait` ends with the same (`docs/cli.md`).
+/// Returns the exit code for CI jobs, which `ekiden deploy --wait` also uses (`docs/cli.md`).
 const fn exit_code(outcome: &Outcome) -> u8 {
     match Failing::of(outcome) {
         None => 0,
@@ -189,12 +190,12 @@ fn asker(it: &Asker) -> v3::Asker {
     v3::Asker { name: text(&it.name), address: text(&it.address) }
 }
 
-/// A text, unless nothing was said.
+/// Returns `None` for an empty string.
 fn text(it: &str) -> Option<String> {
     (!it.is_empty()).then(|| it.to_owned())
 }
 
-/// Prints a version of an app, and how it came.
+/// Renders an app version with its origin and outcome.
 pub fn version_info(state: &State, app: &App, it: &AppVersion) -> v3::VersionInfo {
     let arrival = app.arrivals.get(&it.version);
     let is_active = |id: DeploymentId| state.deployment(id).is_some_and(|it| it.is_active());
@@ -225,8 +226,8 @@ pub fn version_info(state: &State, app: &App, it: &AppVersion) -> v3::VersionInf
     }
 }
 
-/// How instances failed that a deployment launched: while it is under way, the last of each of its apps; afterwards those
-/// that it failed for.
+/// Returns a deployment's failure diagnostics: each app's latest failure while it is active, and afterwards the
+/// failures that caused it to fail.
 fn evidence_of(state: &State, it: &Deployment) -> Vec<v3::Evidence> {
     if !it.is_active() {
         return it.failures.iter().map(|(app, failure)| evidence(app, failure)).collect();
@@ -239,7 +240,7 @@ fn evidence_of(state: &State, it: &Deployment) -> Vec<v3::Evidence> {
     last.take(FAILURES_KEPT).collect()
 }
 
-/// Prints how an instance failed, and what it left behind.
+/// Renders an instance's failure diagnostics.
 pub(super) fn evidence(app: &AppId, failure: &Failure) -> v3::Evidence {
     let printed = v3::Evidence {
         app: app.to_string(),
@@ -275,12 +276,12 @@ pub(super) fn evidence(app: &AppId, failure: &Failure) -> v3::Evidence {
     }
 }
 
-/// Prints a lock or a pin. `now` is the wall clock's time and the cluster's own.
+/// Renders a lock or pin. `now` holds the wall-clock time and the cluster time.
 pub fn lock(it: &Lock, now: (Timestamp, Moment)) -> v3::Lock {
     lock_until(it, it.until_time(now.0, now.1))
 }
 
-/// Prints a lock or a pin that holds until then.
+/// Renders a lock or pin with the given expiry.
 pub fn lock_until(it: &Lock, until: Option<Timestamp>) -> v3::Lock {
     v3::Lock {
         id: it.id.to_string(),
@@ -295,7 +296,7 @@ pub fn lock_until(it: &Lock, until: Option<Timestamp>) -> v3::Lock {
     }
 }
 
-/// Since when a deployment holds its apps, and what it waits for.
+/// Renders when a blocking deployment started and what it is waiting for.
 pub fn locking_deployment(state: &State, id: DeploymentId, now: Moment) -> LockingDeployment {
     let found = state.deployment(id).filter(|it| it.is_active());
     LockingDeployment {
@@ -305,10 +306,10 @@ pub fn locking_deployment(state: &State, id: DeploymentId, now: Moment) -> Locki
     }
 }
 
-/// What runs of an app, old and new.
+/// Counts an app's old and new instances.
 pub(super) fn instance_counts(state: &State, app: &App) -> v3::InstanceCounts {
     let Tally { new, old, ending } = state.tally(app);
-    // While its deployment is paused it is brought to what it was: new are those of the wanted version all the same.
+    // A paused deployment may target the previous version, but "new" still means the desired version.
     let turns_back = app.is_paused() && app.aim().is_some_and(|it| it.run != app.current.run);
     let (new, old) = if turns_back { (old, new) } else { (new, old) };
     v3::InstanceCounts {

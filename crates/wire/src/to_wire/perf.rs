@@ -1,10 +1,10 @@
-//! What a comparison of builds has shown.
+//! Renders performance comparison reports.
 
 use super::own::provenance;
 use crate::{from_wire, time, v3};
 use cluster::{PathId, PerfReport};
 
-/// Prints a report.
+/// Renders a report.
 pub fn perf_report(app: &PathId, it: &PerfReport) -> v3::PerfReport {
     v3::PerfReport {
         app: app.to_string(),

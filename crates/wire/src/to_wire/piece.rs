@@ -1,26 +1,26 @@
-//! Long answers in parts, which are printed one after another.
+//! Pieces of a large JSON response, serialized one at a time.
 
 use cluster::{App, AppVersion, Instance};
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// A part of a long answer.
+/// A piece of a large response.
 #[derive(Clone, Debug)]
 pub enum Piece {
-    /// What stands between the others.
+    /// Literal JSON text.
     Text(Cow<'static, str>),
-    /// An app as it is.
+    /// An app's current state.
     App(Arc<App>),
-    /// A pod as it is, with its instances.
+    /// A pod's current state, with its instances.
     Pod(Arc<App>),
-    /// An app as it was.
+    /// An earlier version of an app.
     Then(Arc<AppVersion>),
     /// An instance.
     Task(Arc<Instance>),
 }
 
 impl Piece {
-    /// What is always the same.
+    /// Creates a piece of static text.
     pub const fn fixed(text: &'static str) -> Self {
         Self::Text(Cow::Borrowed(text))
     }

@@ -1,7 +1,7 @@
-//! Pods: the definition, and what runs of it.
+//! Renders pod definitions and statuses.
 //!
-//! The cluster knows an instance as a whole: all of its containers are told to be as it is. Only health is known of
-//! each, by its own check.
+//! The cluster tracks an instance as a whole, so all its containers report the instance's state. Only health is tracked
+//! per container.
 
 use super::app::{env, secrets};
 use super::{instance_id, task_state};
@@ -12,7 +12,7 @@ use cluster::{
     State, Timestamp, Unreachable, Version, WantedHostPort,
 };
 
-/// Prints a definition; empty of containers where the version is no pod's.
+/// Renders a pod definition. It has no containers if the version belongs to an app.
 pub fn pod(version: &AppVersion) -> v2::Pod {
     let spec = &version.spec;
     let (run, policy) = (&spec.run, &spec.policy);
@@ -63,7 +63,7 @@ pub fn pod(version: &AppVersion) -> v2::Pod {
     }
 }
 
-/// A container, and its ports as the pod's: from which on, and they themselves.
+/// A container and its slice of the pod's ports.
 struct Part<'a> {
     container: &'a PodContainer,
     first_port: usize,
@@ -224,7 +224,7 @@ fn seconds(ms: u64) -> v2::Number {
     v2::Number(ms as f64 / 1000.0)
 }
 
-/// Prints a pod and its instances; also one that is being removed.
+/// Renders a pod's status, even while the pod is being removed.
 pub fn pod_status(state: &State, app: &App) -> v2::PodStatus {
     let instances: Vec<&Instance> = state.instances_of(app).map(AsRef::as_ref).filter(|it| !it.has_ended()).collect();
     let printed: Vec<v2::PodInstanceStatus> = instances.iter().map(|it| instance_status(state, app, it)).collect();
@@ -287,7 +287,7 @@ fn instance_status(state: &State, app: &App, instance: &Instance) -> v2::PodInst
     }
 }
 
-/// RAML's `PodInstanceState`.
+/// Returns the RAML `PodInstanceState`.
 fn word(state: &State, spec: &AppSpec, instance: &Instance) -> &'static str {
     let has_checks = !spec.policy.health_checks.is_empty();
     match &instance.condition {
@@ -300,7 +300,7 @@ fn word(state: &State, spec: &AppSpec, instance: &Instance) -> &'static str {
     }
 }
 
-/// When an instance came to be as it is, as far as it is known: its start, its first health or its last failure.
+/// Returns the last known status change: the start, the first passed check or the last failed one.
 fn since(instance: &Instance) -> Timestamp {
     let start = instance.started_at.unwrap_or(instance.launched_at);
     let turned = instance.checks.iter().filter_map(turned_at).max();
@@ -308,7 +308,7 @@ fn since(instance: &Instance) -> Timestamp {
 }
 
 fn turned_at(check: &CheckResult) -> Option<Timestamp> {
-    // A failure that does not count yet changes nothing.
+    // Failures that are not counted yet do not change the status.
     let failed = check.consecutive_failures > 0;
     if check.alive { check.first_success.max(check.last_failure) } else { check.last_failure.filter(|_| failed) }
 }
@@ -372,7 +372,7 @@ fn container_id(app: &AppId, instance: InstanceId, container: &str) -> String {
     format!("{}.{container}", instance_id(app, instance))
 }
 
-/// Instances that have ended: those whose containers are not yet confirmed removed, and the last failure.
+/// Lists terminated instances whose containers are not yet confirmed as removed, and the last failure.
 fn history(state: &State, app: &App) -> Vec<v2::TerminationHistory> {
     let ended = state.instances_of(app).filter_map(|it| match &it.condition {
         Condition::Ended(end) => Some((it, end)),
@@ -384,7 +384,7 @@ fn history(state: &State, app: &App) -> Vec<v2::TerminationHistory> {
             let started = instance.started_at.unwrap_or(instance.launched_at);
             let message = Some(end.message.clone()).filter(|it| !it.is_empty());
             let mut containers = terminations(app, instance.id, instance.version, end.kind);
-            // Of several containers it is not known whose exit code it is.
+            // With several containers, it is unknown which one the exit code belongs to.
             if let [only] = containers.as_mut_slice() {
                 let exit_code = end.exit_code.and_then(|it| i32::try_from(it).ok());
                 only.termination = Some(v2::TerminationState { exit_code, message: message.clone() });
@@ -406,7 +406,7 @@ fn history(state: &State, app: &App) -> Vec<v2::TerminationHistory> {
     history
 }
 
-/// When it started is no longer known: the moment of its end stands for it.
+/// Renders the last failure. Its start time is no longer known, so the end time is used.
 fn last_failure(app: &App, failure: &Failure) -> v2::TerminationHistory {
     v2::TerminationHistory {
         instance_id: instance_id(&app.id, failure.instance),
@@ -417,7 +417,7 @@ fn last_failure(app: &App, failure: &Failure) -> v2::TerminationHistory {
     }
 }
 
-/// The containers of an instance that ended, as far as its definition is still known.
+/// Lists a terminated instance's containers, if its version is still stored.
 fn terminations(app: &App, instance: InstanceId, version: Version, kind: EndKind) -> Vec<v2::ContainerTermination> {
     let launched = app.versions.get(&version);
     let termination = |part: Part| v2::ContainerTermination {
@@ -428,7 +428,7 @@ fn terminations(app: &App, instance: InstanceId, version: Version, kind: EndKind
     launched.iter().flat_map(|it| parts(&it.spec)).map(termination).collect()
 }
 
-/// Prints an instance as the answer of a kill does.
+/// Renders an instance for a kill response.
 pub fn pod_instance(state: &State, instance: &Instance) -> v2::PodInstance {
     let policy = state.app(&instance.app).and_then(|it| it.followed_by(instance)).map(|it| it.spec.policy.unreachable);
     let node = state.node(&instance.node);

@@ -6,7 +6,7 @@ use crate::v2;
 use cluster::scheduling::explain::Waiting;
 use cluster::{Moment, Node, State, Timestamp};
 
-/// Every reason that Marathon looks at, in its order: clients draw all of them as a table.
+/// All of Marathon's decline reasons, in its order. Clients show them as a table.
 const FUNNEL: [&str; 10] = [
     "UnfulfilledRole",
     "UnfulfilledConstraint",
@@ -20,7 +20,7 @@ const FUNNEL: [&str; 10] = [
     "DeclinedScarceResources",
 ];
 
-/// Prints an app that misses instances: each node counts as one of Marathon's offers. `None` once the app is gone.
+/// Renders an app that is missing instances, with each node as one offer. Returns `None` if the app was removed.
 pub fn queue_item(
     state: &State,
     waiting: &Waiting,
@@ -52,7 +52,7 @@ pub fn queue_item(
     })
 }
 
-/// The nodes that do not do, as offers of what is free there.
+/// Renders each rejected node as an offer of its free resources.
 fn unused_offers(state: &State, waiting: &Waiting, now: Timestamp) -> Vec<v2::UnusedOffer> {
     let offers = waiting.nodes.iter().filter_map(|(node, reason, _)| {
         Some(v2::UnusedOffer {
@@ -96,7 +96,7 @@ fn offer(node: &Node) -> v2::Offer {
     }
 }
 
-/// The ports of a node's range that nobody has.
+/// Returns a node's unallocated port ranges.
 fn free_ports(node: &Node) -> Vec<v2::NumberRange> {
     let range = node.description.ports;
     let (mut ranges, mut begin) = (Vec::new(), u32::from(range.first));
@@ -110,7 +110,7 @@ fn free_ports(node: &Node) -> Vec<v2::NumberRange> {
     ranges
 }
 
-/// How many nodes came to each reason, and how many failed there.
+/// Counts the nodes that reached each filter and those that it declined.
 fn funnel(waiting: &Waiting, n_nodes: u32) -> Vec<v2::DeclinedOfferStep> {
     let mut processed = n_nodes;
     let steps = FUNNEL.iter().map(|name| {

@@ -1,10 +1,10 @@
-//! Readiness checks, and what instances answer to them.
+//! Renders readiness checks and their results.
 
 use super::task_id;
 use crate::v2;
 use cluster::{App, ReadinessCheck, State};
 
-/// Prints a readiness check, all defaults filled in.
+/// Renders a readiness check with all defaults filled in.
 pub fn readiness_check(check: &ReadinessCheck) -> v2::ReadinessCheck {
     v2::ReadinessCheck {
         http_status_codes_for_ready: check.codes.clone(),
@@ -18,8 +18,7 @@ pub fn readiness_check(check: &ReadinessCheck) -> v2::ReadinessCheck {
     }
 }
 
-/// What the instances that a deployment brings up answer to the app's readiness check; nothing while there is none
-/// under way.
+/// Renders the readiness results of a deployment's new instances. Empty if no deployment is in progress.
 pub fn readiness_results(state: &State, app: &App) -> Vec<v2::ReadinessResult> {
     let check = app.aim().and_then(|it| it.spec.policy.readiness_checks.first());
     let Some(check) = check.filter(|_| app.deployment.is_some()) else { return Vec::new() };

@@ -1,4 +1,4 @@
-//! Which instances would be better off on other nodes, and why.
+//! Renders rebalance plans.
 
 use super::task_id;
 use crate::v3;
@@ -6,7 +6,7 @@ use cluster::apply::Bond;
 use cluster::dry_run::rebalancing::{Rebalancing, Relocation, Why};
 use cluster::scheduling::gain::Gain;
 
-/// What moving instances to better nodes would do.
+/// Renders a rebalance plan.
 pub fn rebalance(it: &Rebalancing) -> v3::Rebalance {
     let moves = it.moves.iter().map(|it| v3::Relocation {
         instance: task_id(&it.app, it.instance),
@@ -21,25 +21,25 @@ pub fn rebalance(it: &Rebalancing) -> v3::Rebalance {
 
 fn gained(Relocation { from, to, gain, .. }: &Relocation) -> String {
     match gain {
-        Gain::Apart(n) => format!("{n} of the app are on {from}, and none is on {to}"),
+        Gain::Apart(n) => format!("{from} runs {n} instances of the app, and {to} runs none"),
         Gain::Room(before, after) => {
-            format!("{from} is {} % full, and {to} will be {} %", before / 10_000, after / 10_000)
+            format!("{from} is {} % full, and {to} will be {} % full", before / 10_000, after / 10_000)
         }
     }
 }
 
 fn kept(why: &Why) -> String {
     match why {
-        Why::Bound(Bond::Volume) => "its volumes are on its nodes".to_owned(),
-        Why::Bound(Bond::Deployment(id)) => format!("deployment {id} is about it"),
+        Why::Bound(Bond::Volume) => "its volumes are tied to their nodes".to_owned(),
+        Why::Bound(Bond::Deployment(id)) => format!("deployment {id} is in progress"),
         Why::Bound(Bond::NoSpare) => {
-            "it may never have more instances than it wants (maximumOverCapacity 0), so none could serve elsewhere first"
+            "maximumOverCapacity is 0, so a replacement cannot start first"
                 .to_owned()
         }
         Why::Bound(Bond::Lock(lock)) => {
             let what = if lock.pinned.is_some() { "pinned" } else { "locked" };
             format!("{} is {what} by {}", lock.path, lock.owner)
         }
-        Why::Refused(node, detail) => format!("{node}, the emptiest node, does not take it: {detail}"),
+        Why::Refused(node, detail) => format!("the least loaded node, {node}, cannot run it: {detail}"),
     }
 }

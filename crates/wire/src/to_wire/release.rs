@@ -1,4 +1,4 @@
-//! Releases and their way, as they are told.
+//! Renders releases and their lead time statistics.
 
 use super::own::provenance;
 use crate::v2::Number;
@@ -8,12 +8,12 @@ use cluster::{PathId, Release, Timestamp};
 
 const DAY_MS: f64 = 24.0 * 60.0 * 60.0 * 1000.0;
 
-/// The one name of a release: `/pay/1.4.0`.
+/// Returns a release's full ID, such as `/pay/1.4.0`.
 pub fn release_id(project: &PathId, name: &str) -> String {
     format!("{}/{name}", if project.is_root() { "" } else { project.as_str() })
 }
 
-/// Prints a release, with what is in it or without.
+/// Renders a release, with its contents if `whole` is set.
 pub fn release(project: &PathId, it: &Release, whole: bool) -> v3::Release {
     v3::Release {
         project: project.to_string(),
@@ -25,11 +25,11 @@ pub fn release(project: &PathId, it: &Release, whole: bool) -> v3::Release {
     }
 }
 
-/// Prints how long changes take.
+/// Renders lead time statistics.
 pub fn flow(it: &Flow, now: Timestamp, days: u32, to: Option<&str>) -> v3::Flow {
     let mut totals: Vec<u64> = it.arrived.iter().map(Arrived::total_ms).collect();
     totals.sort_unstable();
-    // Less may be remembered than was asked for.
+    // The retained history may be shorter than the requested period.
     let lasted = it.since.map_or(0.0, |since| now.since_ms(since) as f64 / DAY_MS);
     let per_day = f64::from(it.deployments) / lasted.clamp(1.0, f64::from(days));
     v3::Flow {
@@ -61,7 +61,7 @@ fn arrived(it: &Arrived) -> v3::ReleaseFlow {
     }
 }
 
-/// Of sorted milliseconds the one below which so many of a hundred are, in seconds.
+/// Returns a percentile of sorted milliseconds, in seconds.
 fn quantile(sorted: &[u64], of_hundred: usize) -> Option<u64> {
     let at = (sorted.len() * of_hundred).div_ceil(100).saturating_sub(1);
     sorted.get(at).map(|it| it.div_ceil(1000))

@@ -1,11 +1,11 @@
-//! Run policies, with what is taken of them.
+//! Renders run policies and their quota usage.
 
 use super::app::mib;
 use crate::{v2, v3};
 use cluster::{PathId, Quota, RunPolicy, Share, State};
 use std::collections::BTreeSet;
 
-/// Prints a run policy.
+/// Renders a run policy.
 pub fn run_policy(state: &State, path: &PathId, it: &RunPolicy) -> v3::RunPolicy {
     let list = |it: &BTreeSet<String>| it.iter().cloned().collect();
     let share = state.shares_in(path).fold(Share::default(), |sum, (_, it)| sum.plus(&it));

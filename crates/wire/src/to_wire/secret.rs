@@ -1,14 +1,14 @@
-//! Secrets: by name and version, and who has them.
+//! Renders secret metadata: paths, versions and the apps that use them.
 
 use crate::time;
 use crate::v3;
 use cluster::{PathId, Secret, State};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Prints secrets, or the one of this path.
+/// Renders all secrets, or only the one at `only`.
 pub fn secrets(state: &State, only: Option<&PathId>) -> Vec<v3::Secret> {
     let is_meant = |it: &PathId| only.is_none_or(|only| only == it);
-    // All apps are looked at once, however many secrets there are.
+    // Scan the apps once for all secrets.
     let mut users: BTreeMap<&PathId, Vec<v3::SecretUser>> = BTreeMap::new();
     for app in state.apps().filter(|it| !it.removing) {
         let own: BTreeSet<&PathId> = app.current.spec.run.secrets.values().filter(|it| is_meant(it)).collect();
@@ -26,7 +26,7 @@ fn secret(it: &Secret) -> v3::Secret {
     v3::Secret { path: it.path.to_string(), version: time::print(it.newest()), by, ..v3::Secret::default() }
 }
 
-/// Prints the versions of a secret that are kept, newest first.
+/// Renders a secret's stored versions, newest first.
 pub fn secret_versions(it: &Secret) -> Vec<v3::SecretVersion> {
     let newest_first = it.values.iter().rev();
     newest_first.map(|(version, it)| v3::SecretVersion { version: time::print(*version), by: it.by.clone() }).collect()

@@ -1,10 +1,10 @@
-//! Counts of an app's instances by how new they are.
+//! Renders instance statistics by version.
 
 use super::task::add;
 use crate::v2;
 use cluster::{App, Instance, Moment, State};
 
-/// Counts and ages, by version (RAML `TaskStatsByVersion`).
+/// Renders counts and ages by version (RAML `TaskStatsByVersion`).
 pub fn task_stats(state: &State, app: &App, now: Moment) -> v2::TaskStatsByVersion {
     let stats = |of: &dyn Fn(&Instance) -> bool| {
         let chosen: Vec<&Instance> =

@@ -1,4 +1,4 @@
-//! Apps and pods in short, with the one word for how each is.
+//! Renders summaries and statuses of apps and pods.
 
 use super::task_id;
 use crate::v2::Number;
@@ -10,16 +10,16 @@ use cluster::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A list has no labels whose name and value together are longer: some hold whole configurations.
+/// Lists omit labels whose key and value exceed this size, because some hold whole configurations.
 const LABEL_BYTES_MAX: usize = 200;
 
-/// A list has so many labels of each app at most.
+/// Maximum number of labels per app in a list.
 const LABELS_MAX: usize = 32;
 
-/// So much is told of a failure; all of it stands where it is explained.
+/// Failure messages are truncated to this length. The explain endpoints have the full text.
 const MESSAGE_BYTES_MAX: usize = 200;
 
-/// Prints an app or a pod, in a list or alone.
+/// Renders a summary. `in_list` shortens it.
 pub fn summary(state: &State, it: &App, now: Moment, in_list: bool) -> v3::AppSummary {
     let (version, run) = (&it.current, &it.current.spec.run);
     let resources = run.resources;
@@ -43,7 +43,7 @@ pub fn summary(state: &State, it: &App, now: Moment, in_list: bool) -> v3::AppSu
     }
 }
 
-/// Prints how an app is.
+/// Renders an app's status.
 pub fn app_status(it: &Status) -> v3::AppStatus {
     v3::AppStatus {
         status: it.word.name().to_owned(),
@@ -108,7 +108,7 @@ fn job(state: &State, it: &App, now: Moment, in_list: bool) -> v3::Job {
         Some(runs) => runs.past.iter().collect(),
         None => Vec::new(),
     };
-    // One that was left out was noted before the one under way had ended.
+    // A skipped run is recorded before the run in progress ends, so sort by number.
     past.sort_by_key(|it| std::cmp::Reverse(it.number));
     v3::Job {
         schedule: label(SCHEDULE_LABEL),
@@ -140,7 +140,7 @@ fn job_run(app: &AppId, it: &Run) -> v3::JobRun {
     }
 }
 
-/// The image that it names, if it names one.
+/// Returns the image of an app or of a pod's first container, if any.
 pub fn image(run: &RunSpec) -> Option<&str> {
     let first = run.pod.as_ref().and_then(|it| it.containers.first()).map(|it| it.image.as_str());
     Some(first.unwrap_or(&run.image)).filter(|it| !it.is_empty())

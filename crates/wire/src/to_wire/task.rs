@@ -1,7 +1,7 @@
-//! Tasks: instances in Marathon's words.
+//! Renders instances as Marathon tasks.
 //!
-//! Printed ids have the form of Marathon 1.4 to 1.7, which every client can take apart: task `<path>.<uuid>`, instance
-//! `<path>.marathon-<uuid>`, where the path's slashes are underscores and the UUID is the instance's own.
+//! IDs use the format of Marathon 1.4 to 1.7, which every client can parse: `<path>.<uuid>` for tasks and
+//! `<path>.marathon-<uuid>` for instances. Slashes in the path become underscores, and the UUID is the instance ID.
 
 use crate::time;
 use crate::v2;
@@ -12,34 +12,35 @@ use std::net::IpAddr;
 
 pub use model::protocol::task_id;
 
-/// `<path _ joined>.marathon-<uuid>`
+/// Formats an instance ID as `<path>.marathon-<uuid>`.
 pub fn instance_id(app: &AppId, id: InstanceId) -> String {
     format!("{}.marathon-{id}", app.joined("_"))
 }
 
-/// The instance that a task id or an instance id, in any of Marathon's forms, names; and the path it claims, joined.
+/// Parses a task or instance ID in any of Marathon's formats into its underscore-joined path and UUID.
 ///
 /// # Errors
-/// What is wrong with it.
+///
+/// Returns a message for the user if the ID is invalid.
 pub fn parse_task_id(text: &str) -> Result<(&str, InstanceId), String> {
     let wrong = || {
         format!(
             "Invalid task id '{text}'. [must be <app>.<uuid>, such as pay_api.12345678-1234-8123-8123-123456789abc]"
         )
     };
-    // 1.8 and later append the container's name and the attempt: `._app.1`.
+    // Marathon 1.8 and later append the container name and the attempt: `._app.1`.
     let base = text.split_once("._app.").map_or(text, |(base, _)| base);
     let (path, id) = base.rsplit_once('.').ok_or_else(wrong)?;
     let id = id.strip_prefix("marathon-").or_else(|| id.strip_prefix("instance-")).unwrap_or(id);
     Ok((path, id.parse().map_err(|_| wrong())?))
 }
 
-/// Whether Marathon would list the instance: it has not ended.
+/// Returns whether Marathon would list the instance, which it does until the instance terminates.
 pub fn is_listed(instance: &Instance) -> bool {
     !instance.has_ended()
 }
 
-/// Mesos' name for an instance's state.
+/// Returns the Mesos task state of an instance.
 pub fn task_state(state: &State, instance: &Instance) -> &'static str {
     match &instance.condition {
         Condition::Ended(end) => end_state(end.kind),
@@ -50,7 +51,7 @@ pub fn task_state(state: &State, instance: &Instance) -> &'static str {
     }
 }
 
-/// Mesos' name for how an instance ended.
+/// Returns the Mesos task state of a terminated instance.
 pub(super) const fn end_state(kind: EndKind) -> &'static str {
     match kind {
         EndKind::Finished => "TASK_FINISHED",
@@ -60,7 +61,7 @@ pub(super) const fn end_state(kind: EndKind) -> &'static str {
     }
 }
 
-/// Prints an instance.
+/// Renders an instance as a task.
 pub fn task(state: &State, instance: &Instance) -> v2::Task {
     let results: Vec<_> = instance.checks.iter().filter(|it| has_result(it)).map(|it| health(instance, it)).collect();
     let role = state.app(&instance.app).map_or(cluster::ANY_ROLE, |it| &it.current.spec.policy.role);
@@ -82,7 +83,7 @@ pub fn task(state: &State, instance: &Instance) -> v2::Task {
     }
 }
 
-/// Prints an app's last failure.
+/// Renders an app's last failure.
 pub fn task_failure(state: &State, app: &AppId, failure: &Failure) -> v2::TaskFailure {
     v2::TaskFailure {
         app_id: app.to_string(),
@@ -96,7 +97,7 @@ pub fn task_failure(state: &State, app: &AppId, failure: &Failure) -> v2::TaskFa
     }
 }
 
-/// Counts an app's instances as Marathon does: those that shall end, or whose node was lost, are in none.
+/// Counts an app's instances as Marathon does, excluding stopping and unreachable ones.
 pub fn counts(state: &State, app: &App) -> v2::TaskCounts {
     let mut counts = v2::TaskCounts::default();
     for instance in state.instances_of(app) {
@@ -117,12 +118,12 @@ pub(super) fn add(counts: &mut v2::TaskCounts, state: &State, instance: &Instanc
     }
 }
 
-/// Where a node's ports are reached; its name once it was forgotten.
+/// Returns a node's address, or its name if the node was removed.
 pub(super) fn host(state: &State, node: &NodeId) -> String {
     state.node(node).map_or_else(|| node.to_string(), |it| it.description.address.clone())
 }
 
-/// An instance's own address, or its node's where it shares that one's network.
+/// Returns an instance's IP address, or its node's with host networking.
 pub(super) fn addresses(state: &State, instance: &Instance) -> Vec<v2::IpAddress> {
     let own = instance.ip.clone().or_else(|| Some(host(state, &instance.node)).filter(|_| instance.is_running()));
     let parsed = own.and_then(|it| it.parse::<IpAddr>().ok());
@@ -174,7 +175,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_form_of_task_id_names_its_instance() {
+    fn parses_all_task_id_formats() {
         let uuid = "12345678-9abc-8def-8123-456789abcdef";
         let id: InstanceId = uuid.parse().unwrap();
         for text in [

@@ -1,23 +1,23 @@
-//! Apps: the definition, and what the API adds to it.
+//! App definitions and app responses.
 
 use super::{HealthCheck, Number, ReadinessCheck, ReadinessResult, Task, TaskFailure, TaskStatsByVersion};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// An app's definition, as printed: all defaults filled in (RAML `App`).
+/// An app definition with all defaults filled in (RAML `App`).
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct App {
-    /// Its absolute path.
+    /// The app's absolute path.
     pub id: String,
-    /// Resource roles; only ever `*`.
+    /// Resource roles that the app accepts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accepted_resource_roles: Option<Vec<String>>,
     /// Arguments for the image's entrypoint.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub args: Vec<String>,
-    /// Each further launch delay is so many times the last.
+    /// Multiplier applied to the launch delay after each failure.
     pub backoff_factor: Number,
     /// The first launch delay after a failure.
     pub backoff_seconds: u64,
@@ -27,22 +27,22 @@ pub struct App {
     /// `[field, operator]` or `[field, operator, value]`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub constraints: Vec<Vec<String>>,
-    /// What is started.
+    /// The container to run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub container: Option<Container>,
-    /// Cores, to a thousandth.
+    /// CPU cores, with a precision of 0.001.
     pub cpus: Number,
-    /// Apps and groups that a deployment brings to their new version first.
+    /// Apps and groups that a deployment updates before this app.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub dependencies: Vec<String>,
     /// MiB of disk.
     pub disk: Number,
-    /// Environment.
+    /// Environment variables.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, EnvValue>,
     /// Always empty.
     pub executor: String,
-    /// Files that are there before the process starts.
+    /// Files to download before the process starts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fetch: Vec<Artifact>,
     /// Always 0.
@@ -50,93 +50,93 @@ pub struct App {
     /// Health checks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub health_checks: Vec<HealthCheck>,
-    /// How many instances shall run.
+    /// Desired number of instances.
     pub instances: u32,
     /// `YOUNGEST_FIRST` or `OLDEST_FIRST`.
     pub kill_selection: String,
     /// Labels.
     pub labels: BTreeMap<String, String>,
-    /// No launch delay is longer.
+    /// Maximum launch delay.
     pub max_launch_delay_seconds: u64,
     /// MiB of memory.
     pub mem: Number,
-    /// How instances are attached.
+    /// The networks that instances join.
     pub networks: Vec<Network>,
-    /// Ports of apps on the host network; absent for others.
+    /// Ports for host networking. Absent for other network modes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub port_definitions: Option<Vec<PortDefinition>>,
-    /// How a new instance is asked whether it may take an old one's place.
+    /// Checks that a new instance must pass before it replaces an old one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub readiness_checks: Vec<ReadinessCheck>,
-    /// Whether port definitions name host ports.
+    /// Whether `portDefinitions` specifies exact host ports.
     pub require_ports: bool,
-    /// What an app with persistent volumes says of lost nodes; kept, and without effect.
+    /// Marathon's node-loss settings for apps with persistent volumes. Stored but ignored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub residency: Option<Residency>,
-    /// Always `*`.
+    /// The resource role. Default: `*`.
     pub role: String,
-    /// The secrets that it has, by the names that `env` and volumes know them by.
+    /// The app's secrets, by the names that `env` and volumes refer to.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub secrets: BTreeMap<String, SecretSource>,
-    /// From the polite to the hard stop signal.
+    /// Time between the stop signal and SIGKILL.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub task_kill_grace_period_seconds: Option<u64>,
-    /// Whether the process has a terminal; absent unless it has.
+    /// Whether the process has a terminal. Absent if false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tty: Option<bool>,
-    /// What happens to instances of a lost node.
+    /// How to handle instances on a lost node.
     pub unreachable_strategy: UnreachableStrategy,
     /// Limits of a rolling update.
     pub upgrade_strategy: UpgradeStrategy,
     /// User of the container's process.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
-    /// When this definition was accepted: its name.
+    /// The version: the time at which this definition was accepted.
     pub version: String,
-    /// When what changed last.
+    /// Times of the last scaling and the last configuration change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version_info: Option<VersionInfo>,
 }
 
-/// The value of a variable (RAML `EnvVarValueOrSecret`).
+/// An environment variable's value (RAML `EnvVarValueOrSecret`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum EnvValue {
-    /// The value itself.
+    /// A literal value.
     Text(String),
-    /// A secret.
+    /// A secret reference.
     Secret {
-        /// Which of `secrets`.
+        /// A key of `secrets`.
         secret: String,
     },
 }
 
-/// Which secret a name stands for (RAML `SecretDef`).
+/// A secret reference (RAML `SecretDef`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SecretSource {
-    /// Its path.
+    /// The secret's path.
     pub source: String,
 }
 
-/// What is started (RAML `Container`).
+/// A container definition (RAML `Container`).
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Container {
-    /// `DOCKER`, or `MESOS` where the user said so: Docker runs it all the same.
+    /// `DOCKER` or `MESOS`. Docker runs both.
     #[serde(rename = "type")]
     pub kind: String,
     /// The image and its options.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub docker: Option<DockerContainer>,
-    /// Ports of apps on a network of containers; absent on the host network.
+    /// Ports for container networking. Absent for host networking.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub port_mappings: Option<Vec<PortMapping>>,
-    /// What is mounted.
+    /// Volumes to mount.
     #[serde(default)]
     pub volumes: Vec<Volume>,
 }
 
-/// An image and how it is run (RAML `DockerContainer`).
+/// An image and its run options (RAML `DockerContainer`).
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DockerContainer {
@@ -145,21 +145,21 @@ pub struct DockerContainer {
     /// Pull before every start.
     #[serde(default)]
     pub force_pull_image: bool,
-    /// Whether it has all rights of the node's root, where the node's operator allows it.
+    /// Whether the container is privileged. The node must allow this.
     #[serde(default)]
     pub privileged: bool,
     /// Extra options for Docker.
     #[serde(default)]
     pub parameters: Vec<DockerParameter>,
-    /// What its registry is shown.
+    /// Registry credentials.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pull_config: Option<PullConfig>,
 }
 
-/// What a registry is shown (RAML `DockerPullConfig`).
+/// Registry credentials (RAML `DockerPullConfig`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PullConfig {
-    /// One of the app's secrets, by the name in `secrets`: a `config.json` of Docker's.
+    /// A key of `secrets`. The secret contains a Docker `config.json`.
     pub secret: String,
 }
 
@@ -176,9 +176,9 @@ pub struct DockerParameter {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PortMapping {
-    /// The port inside; 0: the same as the host port.
+    /// The container port. 0 means the same as the host port.
     pub container_port: u16,
-    /// The host port; 0: any of the node's range.
+    /// The host port. 0 means any port in the node's range.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host_port: Option<u16>,
     /// Labels.
@@ -189,49 +189,49 @@ pub struct PortMapping {
     pub name: Option<String>,
     /// `tcp`, `udp` or `udp,tcp`.
     pub protocol: String,
-    /// Number for load balancers.
+    /// The service port for load balancers.
     pub service_port: u16,
 }
 
-/// Something mounted (RAML `AppVolume`): one of its four kinds.
+/// A host, persistent, external or secret volume (RAML `AppVolume`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Volume {
-    /// Path inside.
+    /// Mount path in the container.
     pub container_path: String,
-    /// A volume of a Docker driver.
+    /// A volume from a Docker volume driver.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub external: Option<ExternalVolume>,
-    /// A directory of the node: its path there.
+    /// Path of a directory on the node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host_path: Option<String>,
     /// `RW` or `RO`; absent for a secret.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mode: Option<String>,
-    /// A directory that is kept on the node.
+    /// A persistent directory on the node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub persistent: Option<PersistentVolume>,
-    /// A file with this one of the app's `secrets`.
+    /// A key of `secrets`, mounted as a file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
 }
 
-/// A directory that is kept on the node (RAML `PersistentVolumeInfo`).
+/// A persistent directory on the node (RAML `PersistentVolumeInfo`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PersistentVolume {
-    /// MiB.
+    /// Size in MiB.
     pub size: u64,
     /// Always `root`.
     #[serde(rename = "type")]
     pub kind: String,
 }
 
-/// A volume of a Docker driver (RAML `DVDIExternalVolumeInfo`).
+/// A volume from a Docker volume driver (RAML `DVDIExternalVolumeInfo`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ExternalVolume {
-    /// The driver's name for it.
+    /// The volume's name in the driver.
     pub name: String,
-    /// For the driver; `dvdi/driver` names it.
+    /// Driver options. `dvdi/driver` selects the driver.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub options: BTreeMap<String, String>,
     /// Always `dvdi`.
@@ -239,46 +239,46 @@ pub struct ExternalVolume {
     /// Whether several apps may mount it.
     #[serde(default)]
     pub shared: bool,
-    /// MiB, where it was given.
+    /// Size in MiB, if specified.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<u64>,
 }
 
-/// How instances are attached (RAML `Network`).
+/// A network attachment (RAML `Network`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Network {
-    /// Labels, of a named network.
+    /// Labels of a named network.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
     /// `host`, `container/bridge` or `container`.
     pub mode: String,
-    /// Its name, in mode `container`.
+    /// The network's name, for mode `container`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
 }
 
-/// A file that is fetched before the start (RAML `Artifact`).
+/// A file to download before the container starts (RAML `Artifact`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Artifact {
-    /// Keep it on the node for the next instance.
+    /// Cache the file on the node for later instances.
     pub cache: bool,
     /// Path inside the sandbox.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dest_path: Option<String>,
-    /// Make it executable.
+    /// Make the file executable.
     pub executable: bool,
-    /// Unpack it.
+    /// Extract the file if it is an archive.
     pub extract: bool,
-    /// Where from.
+    /// The source URI.
     pub uri: String,
 }
 
-/// What an app with persistent volumes says of lost nodes (RAML `AppResidency`).
+/// Marathon's node-loss settings for apps with persistent volumes (RAML `AppResidency`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Residency {
-    /// Seconds.
+    /// The escalation timeout in seconds.
     pub relaunch_escalation_timeout_seconds: u64,
     /// `WAIT_FOREVER` or `RELAUNCH_AFTER_TIMEOUT`.
     pub task_lost_behavior: String,
@@ -293,24 +293,24 @@ pub struct PortDefinition {
     /// Name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// Service port, and host port where ports are required.
+    /// The service port. With `requirePorts`, also the host port.
     pub port: u16,
     /// `tcp`, `udp` or `udp,tcp`.
     pub protocol: String,
 }
 
-/// What happens to instances of a lost node (RAML `UnreachableStrategy`).
+/// How to handle instances on a lost node (RAML `UnreachableStrategy`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum UnreachableStrategy {
-    /// The text `disabled`: they are never replaced.
+    /// The string `disabled`: instances are never replaced.
     Disabled(String),
-    /// They are replaced, then forgotten.
+    /// Instances are replaced and later expunged.
     #[serde(rename_all = "camelCase")]
     Enabled {
-        /// From the loss to forgetting.
+        /// Time from node loss until the instance is expunged.
         expunge_after_seconds: u64,
-        /// From the loss to the replacement.
+        /// Time from node loss until the instance is replaced.
         inactive_after_seconds: u64,
     },
 }
@@ -325,75 +325,75 @@ impl Default for UnreachableStrategy {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct UpgradeStrategy {
-    /// By this part the instances may be exceeded.
+    /// Fraction of extra instances allowed during an update.
     pub maximum_over_capacity: Number,
-    /// This part of the instances stays healthy.
+    /// Fraction of instances that must stay healthy during an update.
     pub minimum_health_capacity: Number,
 }
 
-/// When what changed last (RAML `VersionInfo`).
+/// Times of an app's last changes (RAML `VersionInfo`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct VersionInfo {
-    /// When the number of instances did.
+    /// When the instance count last changed.
     pub last_scaling_at: String,
-    /// When anything else did, or the app was restarted.
+    /// When anything else last changed, or the app was restarted.
     pub last_config_change_at: String,
 }
 
-/// An app and what is known of its instances (RAML `AppInfo`).
+/// An app and the state of its instances (RAML `AppInfo`).
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AppInfo {
-    /// The definition; its fields stand beside the others.
+    /// The definition, flattened into this object.
     #[serde(flatten)]
     pub app: App,
-    /// Instances on their way.
+    /// Instances that are starting.
     #[serde(default)]
     pub tasks_staged: u32,
-    /// Instances that run.
+    /// Running instances.
     #[serde(default)]
     pub tasks_running: u32,
-    /// Instances whose checks all succeed.
+    /// Instances that pass all health checks.
     #[serde(default)]
     pub tasks_healthy: u32,
     /// Instances with a failing check.
     #[serde(default)]
     pub tasks_unhealthy: u32,
-    /// The deployments that change the app now.
+    /// The app's active deployments.
     #[serde(default)]
     pub deployments: Vec<DeploymentRef>,
-    /// Its instances, where asked for.
+    /// The instances, if requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tasks: Option<Vec<Task>>,
-    /// The last failure, where asked for and there was one.
+    /// The last failure, if requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_task_failure: Option<TaskFailure>,
-    /// What the new instances of a deployment answer to the readiness check, where asked for.
+    /// Readiness results of a deployment's new instances, if requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub readiness_check_results: Option<Vec<ReadinessResult>>,
-    /// Counts by version, where asked for.
+    /// Counts by version, if requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub task_stats: Option<TaskStatsByVersion>,
 }
 
-/// What is printed beside an app's definition, each part where it is asked for.
+/// Optional data included with an app's definition on request.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AppBeside {
-    /// Instances on their way.
+    /// Instances that are starting.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tasks_staged: Option<u32>,
-    /// Instances that run.
+    /// Running instances.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tasks_running: Option<u32>,
-    /// Instances whose checks all succeed.
+    /// Instances that pass all health checks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tasks_healthy: Option<u32>,
     /// Instances with a failing check.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tasks_unhealthy: Option<u32>,
-    /// The deployments that change the app now.
+    /// The app's active deployments.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deployments: Option<Vec<DeploymentRef>>,
     /// Its instances.
@@ -402,7 +402,7 @@ pub struct AppBeside {
     /// The last failure, if there was one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_task_failure: Option<TaskFailure>,
-    /// What the new instances of a deployment answer to the readiness check.
+    /// Readiness results of a deployment's new instances.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub readiness_check_results: Option<Vec<ReadinessResult>>,
     /// Counts by version.
@@ -410,36 +410,36 @@ pub struct AppBeside {
     pub task_stats: Option<TaskStatsByVersion>,
 }
 
-/// A deployment, by name (RAML `Identifiable`).
+/// A reference to a deployment (RAML `Identifiable`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DeploymentRef {
-    /// Its id.
+    /// The deployment ID.
     pub id: String,
 }
 
-/// Answer of `GET /v2/apps` (RAML `AppList`).
+/// Response of `GET /v2/apps` (RAML `AppList`).
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct AppList {
-    /// The apps, by id.
+    /// The apps, sorted by ID.
     pub apps: Vec<AppInfo>,
 }
 
-/// Answer of `GET /v2/apps/{group}/*`.
+/// Response of `GET /v2/apps/{group}/*`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct AppStar {
-    /// The apps below the group, by id.
+    /// The apps in the group and its subgroups, sorted by ID.
     #[serde(rename = "*")]
     pub apps: Vec<AppInfo>,
 }
 
-/// Answer of `GET /v2/apps/{id}`.
+/// Response of `GET /v2/apps/{id}`.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AppSingle {
     /// The app.
     pub app: AppInfo,
 }
 
-/// Answer of `GET /v2/apps/{id}/versions` (RAML `VersionList`).
+/// Response of `GET /v2/apps/{id}/versions` (RAML `VersionList`).
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct VersionList {
     /// The versions, newest first.

@@ -1,26 +1,26 @@
-//! Deployments, in Marathon's words: steps one after another, actions of a step side by side.
+//! Deployments in Marathon's format: sequential steps of concurrent actions.
 
 use super::ReadinessResult;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Answer of every change (RAML `DeploymentResult`).
+/// Response to a change (RAML `DeploymentResult`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DeploymentResult {
-    /// The deployment that carries the change out.
+    /// The deployment that applies the change.
     pub deployment_id: String,
-    /// The version that the apps move to.
+    /// The target version.
     pub version: String,
 }
 
-/// A deployment under way (RAML `DeploymentStepInfo`).
+/// A deployment in progress (RAML `DeploymentStepInfo`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Deployment {
-    /// Its name.
+    /// The deployment ID.
     pub id: String,
-    /// The version that the apps move to.
+    /// The target version.
     pub version: String,
     /// Apps it changes.
     pub affected_apps: Vec<String>,
@@ -28,63 +28,63 @@ pub struct Deployment {
     pub affected_pods: Vec<String>,
     /// All its steps.
     pub steps: Vec<DeploymentStep>,
-    /// The actions of the current one.
+    /// The actions of the current step.
     pub current_actions: Vec<DeploymentActionInfo>,
-    /// Which step it is at, from 1.
+    /// The current step, starting at 1.
     pub current_step: u32,
-    /// How many it has.
+    /// The number of steps.
     pub total_steps: u32,
 }
 
-/// Actions that are carried out side by side (RAML `DeploymentStep`).
+/// Actions that run concurrently (RAML `DeploymentStep`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DeploymentStep {
     /// The actions.
     pub actions: Vec<DeploymentAction>,
 }
 
-/// What is done to one app (RAML `DeploymentAction`).
+/// An action on one app or pod (RAML `DeploymentAction`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DeploymentAction {
     /// `StartApplication`, `StopApplication`, `ScaleApplication` or `RestartApplication`, or `…Pod`.
     pub action: String,
-    /// Which app.
+    /// The app, if the action is on an app.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app: Option<String>,
-    /// Or which pod.
+    /// The pod, if the action is on a pod.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod: Option<String>,
 }
 
-/// An action under way (RAML `DeploymentActionInfo`).
+/// An action in progress (RAML `DeploymentActionInfo`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DeploymentActionInfo {
     /// The action.
     #[serde(flatten)]
     pub action: DeploymentAction,
-    /// What the instances that it brings up answer to the readiness check.
+    /// Readiness results of the new instances.
     pub readiness_check_results: Vec<ReadinessResult>,
 }
 
-/// A deployment as events tell of it (RAML `DeploymentPlan`).
+/// A deployment as it appears in events (RAML `DeploymentPlan`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DeploymentPlan {
-    /// Its name.
+    /// The deployment ID.
     pub id: String,
-    /// The version that the apps move to.
+    /// The target version.
     pub version: String,
     /// All its steps.
     pub steps: Vec<DeploymentStep>,
-    /// A stand-in for the root group before; left out for readers of light plans.
+    /// A placeholder for the root group before the change. Omitted from light plans.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub original: Option<EmptyGroup>,
-    /// A stand-in for the root group after; left out for readers of light plans.
+    /// A placeholder for the root group after the change. Omitted from light plans.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target: Option<EmptyGroup>,
 }
 
-/// A group without content: some clients insist on one in every plan.
+/// An empty group, which some clients require in every plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct EmptyGroup {
     /// `/`.

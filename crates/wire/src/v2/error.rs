@@ -1,58 +1,58 @@
-//! Answers that say no.
+//! Error responses.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Body of every answer with a status from 400 on (RAML `Error`).
+/// The body of an error response (RAML `Error`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ErrorBody {
-    /// What is wrong.
+    /// The error message.
     #[serde(default)]
     pub message: String,
-    /// Where, and more.
+    /// Error details, such as the invalid fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub details: Option<Details>,
-    /// The deployments that hold an app, for a 409.
+    /// For a 409, the deployments that lock the app.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub deployments: Vec<LockingDeployment>,
 }
 
-/// A deployment that holds an app: its name, as Marathon tells it, and why it still does.
+/// A deployment that locks an app.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LockingDeployment {
-    /// Its id.
+    /// The deployment ID.
     pub id: String,
-    /// When it was accepted; absent where it has ended meanwhile.
+    /// When it was accepted. Absent if it has since finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<String>,
-    /// What it waits for, in sentences.
+    /// Messages that explain what it is waiting for.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waiting: Vec<String>,
 }
 
-/// Marathon has two forms of details.
+/// Error details, in one of Marathon's two formats.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum Details {
-    /// A parser's text.
+    /// A parser error message.
     Text(String),
-    /// Violations, by place.
+    /// Validation errors by path.
     List(Vec<ErrorDetail>),
 }
 
-/// What is wrong at one place (RAML `ErrorDetail`).
+/// The errors for one field (RAML `ErrorDetail`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ErrorDetail {
-    /// Where, as `/container/portMappings(0)/hostPort`; `/` for the whole.
+    /// The field's path, such as `/container/portMappings(0)/hostPort`, or `/` for the whole body.
     #[serde(default)]
     pub path: String,
-    /// What.
+    /// The error messages.
     #[serde(default)]
     pub errors: Vec<String>,
 }
 
 impl ErrorDetail {
-    /// One place and what is wrong there.
+    /// Creates a detail with one error.
     pub(crate) fn new(path: &str, error: &str) -> Self {
         Self { path: path.to_owned(), errors: vec![error.to_owned()] }
     }

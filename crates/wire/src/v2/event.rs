@@ -4,18 +4,18 @@ use super::{App, DeploymentPlan, DeploymentStep, HealthCheck, IpAddress};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-/// One event: its type and time, and what belongs to the type.
+/// An event with its timestamp and type-specific fields.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Event {
     /// When it happened.
     pub timestamp: String,
-    /// What happened; its variant prints `eventType`.
+    /// The event. Its variant determines `eventType`.
     #[serde(flatten)]
     pub body: EventBody,
 }
 
-/// What happened. The names are Marathon's; it never sends others than these.
+/// The event types. Only Marathon's names are used.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 #[serde(tag = "eventType", rename_all = "snake_case", rename_all_fields = "camelCase")]
 #[expect(missing_docs, reason = "the fields carry Marathon's names and meanings")]
@@ -24,9 +24,9 @@ pub enum EventBody {
     EventStreamAttached { remote_address: String },
     /// Another stream ended.
     EventStreamDetached { remote_address: String },
-    /// Events are posted to a URL from now on.
+    /// A callback URL was subscribed.
     SubscribeEvent { client_ip: String, callback_url: String },
-    /// Events are posted to a URL no more.
+    /// A callback URL was unsubscribed.
     UnsubscribeEvent { client_ip: String, callback_url: String },
     /// A user created or changed an app.
     ApiPostEvent { client_ip: String, uri: String, app_definition: Box<App> },
@@ -36,17 +36,17 @@ pub enum EventBody {
     PodUpdatedEvent { client_ip: String, uri: String },
     /// A user deleted a pod.
     PodDeletedEvent { client_ip: String, uri: String },
-    /// An app's last instance ended after its deletion.
+    /// A deleted app's last instance terminated.
     AppTerminatedEvent { app_id: String },
     /// The set of apps was changed.
     GroupChangeSuccess { group_id: String, version: String },
-    /// A deployment began.
+    /// A deployment or one of its steps started.
     DeploymentInfo { plan: DeploymentPlan, current_step: DeploymentStep },
-    /// A step is done.
+    /// A step completed.
     DeploymentStepSuccess { plan: DeploymentPlan, current_step: DeploymentStep },
-    /// A deployment is done.
+    /// A deployment succeeded.
     DeploymentSuccess { id: String, plan: DeploymentPlan },
-    /// A deployment ended before it was done.
+    /// A deployment ended without succeeding.
     DeploymentFailed { id: String, plan: DeploymentPlan, reason: String },
     /// An instance's state changed.
     StatusUpdateEvent {
@@ -60,7 +60,7 @@ pub enum EventBody {
         ports: Vec<u16>,
         version: String,
     },
-    /// The same, in later words.
+    /// The newer form of `status_update_event`.
     InstanceChangedEvent {
         instance_id: String,
         condition: String,
@@ -71,7 +71,7 @@ pub enum EventBody {
     },
     /// An instance's health changed.
     HealthStatusChangedEvent { app_id: String, instance_id: String, task_id: String, version: String, alive: bool },
-    /// The same, in later words; `healthy` is absent while it is not known.
+    /// The newer form of `health_status_changed_event`. `healthy` is absent while unknown.
     InstanceHealthChangedEvent {
         instance_id: String,
         run_spec_id: String,
@@ -81,9 +81,9 @@ pub enum EventBody {
     },
     /// An app has a new health check.
     AddHealthCheckEvent { app_id: String, version: String, health_check: HealthCheck },
-    /// An app's health checks are no more, or others take their place.
+    /// An app's health checks were removed or replaced.
     RemoveHealthCheckEvent { app_id: String },
-    /// A check turned to failing.
+    /// A health check started failing.
     FailedHealthCheckEvent { app_id: String, task_id: String, instance_id: String, health_check: HealthCheck },
     /// An instance is replaced because its checks failed too often.
     UnhealthyInstanceKillEvent {
@@ -95,7 +95,7 @@ pub enum EventBody {
         host: String,
         slave_id: String,
     },
-    /// An instance that was given up is forgotten.
+    /// An unreachable instance was expunged.
     UnknownInstanceTerminatedEvent { instance_id: String, run_spec_id: String, condition: String },
 }
 

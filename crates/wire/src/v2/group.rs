@@ -4,32 +4,32 @@ use super::{App, AppInfo, DeploymentStep, PodStatus};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A group and what is in it (RAML `GroupInfo`). Each part is absent where it is not asked for.
+/// A group and its contents (RAML `GroupInfo`). Parts that were not requested are absent.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct GroupInfo {
     /// Its absolute path.
     pub id: String,
-    /// Its own apps.
+    /// The apps directly in this group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Vec<App>>")]
     pub apps: Option<Vec<AppInfo>>,
-    /// Its own pods, with their instances.
+    /// The pods directly in this group, with their instances.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pods: Option<Vec<PodStatus>>,
-    /// The groups in it.
+    /// The subgroups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub groups: Option<Vec<GroupInfo>>,
-    /// Apps and groups that a deployment brings to their new version before the apps of this one.
+    /// Apps and groups that a deployment updates before this group's apps.
     #[serde(default)]
     pub dependencies: Vec<String>,
-    /// When it, or something in it, last changed.
+    /// When the group or its contents last changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
 }
 
-/// Answer of a dry run (RAML `DeploymentSteps`).
+/// Response of a dry run (RAML `DeploymentSteps`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DeploymentSteps {
-    /// What would be done, in order.
+    /// The planned steps, in order.
     pub steps: Vec<DeploymentStep>,
 }

@@ -11,39 +11,39 @@ pub struct HealthCheck {
     /// The command, for `COMMAND`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub command: Option<Command>,
-    /// From the start to the first probe, seconds.
+    /// Delay before the first probe.
     pub delay_seconds: u64,
-    /// So long after the start failures do not count.
+    /// Time after the start during which failures are ignored.
     pub grace_period_seconds: u64,
-    /// Whether answers 100–199 give no result; HTTP only.
+    /// Whether to ignore HTTP statuses 100–199.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ignore_http1xx: Option<bool>,
-    /// From one probe to the next.
+    /// Interval between probes.
     pub interval_seconds: u64,
     /// `IPv4` or `IPv6`, for probes over the network.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ip_protocol: Option<String>,
-    /// So many failures in a row end the instance; 0: never.
+    /// Consecutive failures after which the instance is killed. 0 means never.
     pub max_consecutive_failures: u32,
-    /// Path, for HTTP kinds.
+    /// Request path for HTTP checks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path: Option<String>,
     /// Port number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub port: Option<u16>,
-    /// Position among the app's ports.
+    /// Index into the app's ports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub port_index: Option<u32>,
     /// `HTTP`, `HTTPS`, `TCP`, `COMMAND`, `MESOS_HTTP`, `MESOS_HTTPS` or `MESOS_TCP`.
     pub protocol: String,
-    /// A probe that takes longer has failed.
+    /// Timeout of each probe.
     pub timeout_seconds: u64,
 }
 
-/// A command line to check with (RAML `AppCommandCheck`).
+/// A health check command (RAML `AppCommandCheck`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Command {
-    /// For `/bin/sh -c`.
+    /// Command line for `/bin/sh -c`.
     pub value: String,
 }
 
@@ -64,9 +64,9 @@ pub struct Health {
     /// Last failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_failure: Option<String>,
-    /// Why it was one.
+    /// The cause of the last failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_failure_cause: Option<String>,
-    /// Whose results these are.
+    /// The instance ID.
     pub instance_id: String,
 }

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
 
-/// A JSON number; whole ones are printed without a fraction, as Marathon does: `1`, not `1.0`.
+/// A JSON number. As in Marathon, whole numbers have no fraction: `1`, not `1.0`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, PartialOrd, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Number(pub f64);

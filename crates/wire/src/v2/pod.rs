@@ -1,11 +1,11 @@
-//! Pods: the definition, and what runs of it.
+//! Pod definitions and statuses.
 
 use super::{AgentAttribute, EnvValue, Number, SecretSource, UnreachableStrategy, UpgradeStrategy};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// A pod's definition, as printed: all defaults filled in (RAML `Pod`).
+/// A pod definition with all defaults filled in (RAML `Pod`).
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Pod {
@@ -14,35 +14,35 @@ pub struct Pod {
     /// Labels.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
-    /// When this definition was accepted: its name.
+    /// The version: the time at which this definition was accepted.
     pub version: String,
-    /// User of the containers' processes that name none.
+    /// Default user for the containers' processes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
-    /// Environment of all containers.
+    /// Environment variables for all containers.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, EnvValue>,
-    /// The secrets that it has, by the names that environments and volumes know them by.
+    /// The pod's secrets, by the names that environments and volumes refer to.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub secrets: BTreeMap<String, SecretSource>,
     /// The containers.
     pub containers: Vec<PodContainer>,
-    /// What they may mount.
+    /// Volumes that the containers can mount.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub volumes: Vec<PodVolume>,
-    /// How instances are attached.
+    /// The networks that instances join.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub networks: Vec<PodNetwork>,
-    /// How many instances shall run.
+    /// Desired number of instances.
     #[serde(default)]
     pub scaling: PodScaling,
     /// How instances are placed and replaced.
     #[serde(default)]
     pub scheduling: PodScheduling,
-    /// What Marathon adds for its executor: always its defaults. Ekiden adds nothing.
+    /// Always Marathon's default executor overhead. Ekiden does not reserve it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub executor_resources: Option<ExecutorResources>,
-    /// Always `*`.
+    /// The resource role. Default: `*`.
     #[serde(default)]
     pub role: String,
 }
@@ -53,18 +53,18 @@ pub struct Pod {
 pub struct PodContainer {
     /// Its name, unique in the pod.
     pub name: String,
-    /// What is run; the image's own command if absent.
+    /// The command to run. Defaults to the image's command.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exec: Option<PodExec>,
-    /// What it takes of its node.
+    /// Requested resources.
     pub resources: PodResources,
     /// Its ports.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub endpoints: Vec<PodEndpoint>,
-    /// Its image; the cluster's image for commands if absent.
+    /// The image. Defaults to the cluster's image for plain commands.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<PodImage>,
-    /// Environment; wins over the pod's.
+    /// Environment variables, which override the pod's.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, EnvValue>,
     /// User of its process.
@@ -73,16 +73,16 @@ pub struct PodContainer {
     /// Its health check.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub health_check: Option<PodHealthCheck>,
-    /// Which volumes it sees.
+    /// Volumes to mount.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub volume_mounts: Vec<PodMount>,
-    /// Files that are there before its process starts.
+    /// Files to download before the process starts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub artifacts: Vec<PodArtifact>,
     /// Labels.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
-    /// How it is ended.
+    /// Shutdown settings.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lifecycle: Option<PodLifecycle>,
     /// Whether its process gets a terminal.
@@ -90,13 +90,13 @@ pub struct PodContainer {
     pub tty: Option<bool>,
 }
 
-/// What a container runs (RAML `MesosExec`).
+/// A container's command (RAML `MesosExec`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PodExec {
     /// The command.
     pub command: PodCommand,
-    /// Whether the first word of an `argv` takes the place of the image's entrypoint.
+    /// Whether the first element of `argv` replaces the image's entrypoint.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub override_entrypoint: Option<bool>,
 }
@@ -105,22 +105,22 @@ pub struct PodExec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum PodCommand {
-    /// For `/bin/sh -c`.
+    /// A command line for `/bin/sh -c`.
     Shell {
         /// The command line.
         shell: String,
     },
-    /// Program and arguments.
+    /// An executable and its arguments.
     Argv {
-        /// The words.
+        /// The argument list.
         argv: Vec<String>,
     },
 }
 
-/// What a container takes of its node (RAML `Resources`).
+/// A container's requested resources (RAML `Resources`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct PodResources {
-    /// Cores, to a thousandth.
+    /// CPU cores, with a precision of 0.001.
     pub cpus: Number,
     /// MiB of memory.
     pub mem: Number,
@@ -138,10 +138,10 @@ pub struct PodResources {
 pub struct PodEndpoint {
     /// Its name, unique in the pod.
     pub name: String,
-    /// The port inside; absent on the host network.
+    /// The container port. Absent for host networking.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub container_port: Option<u16>,
-    /// The host port; 0: any of the node's range; absent: none.
+    /// The host port. 0 means any port in the node's range, and absent means none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host_port: Option<u16>,
     /// `tcp`, `udp` or both.
@@ -169,31 +169,31 @@ pub struct PodImage {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PodHealthCheck {
-    /// By HTTP.
+    /// An HTTP check.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub http: Option<PodHttpCheck>,
-    /// By a connection.
+    /// A TCP check.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tcp: Option<PodTcpCheck>,
-    /// By a command in the container.
+    /// A command run in the container.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exec: Option<PodCommandCheck>,
-    /// So long after the start failures do not count, seconds.
+    /// Time after the start during which failures are ignored.
     pub grace_period_seconds: u64,
-    /// From one probe to the next.
+    /// Interval between probes.
     pub interval_seconds: u64,
-    /// So many failures in a row end the instance; 0: never.
+    /// Consecutive failures after which the instance is killed. 0 means never.
     pub max_consecutive_failures: u32,
-    /// A probe that takes longer has failed.
+    /// Timeout of each probe.
     pub timeout_seconds: u64,
-    /// From the start to the first probe.
+    /// Delay before the first probe.
     pub delay_seconds: u64,
 }
 
-/// A check by HTTP (RAML `HttpCheck`).
+/// An HTTP check (RAML `HttpCheck`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PodHttpCheck {
-    /// Which of the container's endpoints.
+    /// The name of the endpoint to check.
     pub endpoint: String,
     /// Path and query.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -203,73 +203,73 @@ pub struct PodHttpCheck {
     pub scheme: Option<String>,
 }
 
-/// A check by a connection (RAML `TcpCheck`).
+/// A TCP check (RAML `TcpCheck`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PodTcpCheck {
-    /// Which of the container's endpoints.
+    /// The name of the endpoint to check.
     pub endpoint: String,
 }
 
-/// A check by a command (RAML `CommandCheck`).
+/// A command check (RAML `CommandCheck`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PodCommandCheck {
     /// The command.
     pub command: PodCommand,
 }
 
-/// A volume as one container sees it (RAML `VolumeMount`).
+/// A volume mount (RAML `VolumeMount`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PodMount {
     /// The volume's name.
     pub name: String,
-    /// Path inside; relative to the sandbox where it has no leading slash.
+    /// Mount path in the container. Without a leading slash, it is relative to the sandbox.
     pub mount_path: String,
-    /// Whether the container may only read.
+    /// Whether the mount is read-only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read_only: Option<bool>,
 }
 
-/// A file that is fetched (RAML `Artifact`).
+/// A file to download (RAML `Artifact`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PodArtifact {
-    /// Where from.
+    /// The source URI.
     pub uri: String,
-    /// Unpack it, if it is an archive.
+    /// Extract the file if it is an archive.
     pub extract: bool,
-    /// Make it executable.
+    /// Make the file executable.
     pub executable: bool,
-    /// Keep it on the node for the next instance.
+    /// Cache the file on the node for later instances.
     pub cache: bool,
     /// Path inside the sandbox.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dest_path: Option<String>,
 }
 
-/// How a container is ended (RAML `Lifecycle`).
+/// A container's shutdown settings (RAML `Lifecycle`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PodLifecycle {
-    /// From the polite to the hard stop signal.
+    /// Time between the stop signal and SIGKILL.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kill_grace_period_seconds: Option<Number>,
 }
 
-/// What containers may mount (RAML `PodHostVolume`, `PodEphemeralVolume` and `PodSecretVolume`).
+/// A pod volume (RAML `PodHostVolume`, `PodEphemeralVolume` and `PodSecretVolume`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PodVolume {
     /// Its name, unique in the pod.
     pub name: String,
-    /// The directory of the node; absent for one that lives as long as the instance.
+    /// Path of a directory on the node. Absent for an ephemeral volume.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
-    /// A file with this one of the pod's `secrets`.
+    /// A key of `secrets`, mounted as a file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
 }
 
-/// How instances are attached (RAML `Network`).
+/// A network attachment (RAML `Network`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PodNetwork {
     /// The Docker network's name, for mode `container`.
@@ -282,12 +282,12 @@ pub struct PodNetwork {
     pub labels: BTreeMap<String, String>,
 }
 
-/// How many instances shall run (RAML `FixedPodScalingPolicy`).
+/// A pod's scaling policy (RAML `FixedPodScalingPolicy`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PodScaling {
     /// Always `fixed`.
     pub kind: String,
-    /// How many.
+    /// Desired number of instances.
     pub instances: u32,
 }
 
@@ -304,7 +304,7 @@ pub struct PodScheduling {
     pub placement: Option<PodPlacement>,
     /// `YOUNGEST_FIRST` or `OLDEST_FIRST`.
     pub kill_selection: String,
-    /// What happens to instances of a lost node.
+    /// How to handle instances on a lost node.
     pub unreachable_strategy: UnreachableStrategy,
 }
 
@@ -312,11 +312,11 @@ pub struct PodScheduling {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PodBackoff {
-    /// The first, seconds.
+    /// The initial delay in seconds.
     pub backoff: Number,
-    /// Each further one is so many times the last.
+    /// Multiplier applied after each failure.
     pub backoff_factor: Number,
-    /// None is longer, seconds.
+    /// The maximum delay in seconds.
     pub max_launch_delay: Number,
 }
 
@@ -324,28 +324,28 @@ pub struct PodBackoff {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PodPlacement {
-    /// The rules.
+    /// Placement constraints.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub constraints: Vec<PodConstraint>,
-    /// Resource roles; only ever `*`.
+    /// Resource roles that the pod accepts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub accepted_resource_roles: Vec<String>,
 }
 
-/// A rule on nodes (RAML `Constraint`).
+/// A placement constraint (RAML `Constraint`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PodConstraint {
     /// `hostname`, or a node's attribute.
     pub field_name: String,
-    /// What must hold of it.
+    /// The constraint operator.
     pub operator: String,
     /// The operator's argument.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
 }
 
-/// What Marathon's executor takes (RAML `ExecutorResources`).
+/// The resources of Marathon's executor (RAML `ExecutorResources`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ExecutorResources {
     /// Cores.
@@ -366,18 +366,18 @@ pub struct PodStatus {
     pub spec: Pod,
     /// `STABLE`, `DEGRADED`, or `TERMINAL` while it is being removed.
     pub status: String,
-    /// Since when.
+    /// When the status last changed.
     pub status_since: String,
-    /// Why, for people.
+    /// A readable reason for the status.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
-    /// Its instances that have not ended.
+    /// Instances that have not terminated.
     #[serde(default)]
     pub instances: Vec<PodInstanceStatus>,
-    /// Instances that have ended, as far as they are remembered.
+    /// Recently terminated instances.
     #[serde(default)]
     pub termination_history: Vec<TerminationHistory>,
-    /// As of when this is.
+    /// The time of this report.
     pub last_updated: String,
     /// When it last changed.
     pub last_changed: String,
@@ -387,25 +387,25 @@ pub struct PodStatus {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PodInstanceStatus {
-    /// `<path _ joined>.marathon-<uuid>`.
+    /// `<path>.marathon-<uuid>`, with underscores for the path's slashes.
     pub id: String,
     /// `STAGING`, `STABLE`, `DEGRADED` or `TERMINAL`.
     pub status: String,
-    /// Since when.
+    /// When the status last changed.
     pub status_since: String,
-    /// Why, for people.
+    /// A readable reason for the status.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
-    /// What its checks say.
+    /// Health check results.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<StatusCondition>,
-    /// Where its ports are reached.
+    /// The node's address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub agent_hostname: Option<String>,
     /// Its node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub agent_id: Option<String>,
-    /// What it takes of its node.
+    /// Allocated resources.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<PodResources>,
     /// Its addresses.
@@ -414,31 +414,31 @@ pub struct PodInstanceStatus {
     /// Its containers.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub containers: Vec<ContainerStatus>,
-    /// Where the definition is that it runs.
+    /// The URL path of the definition that it runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub spec_reference: Option<String>,
-    /// As of when this is.
+    /// The time of this report.
     pub last_updated: String,
     /// When it last changed.
     pub last_changed: String,
-    /// Always `*`.
+    /// The resource role.
     #[serde(default)]
     pub role: String,
 }
 
-/// Something that holds, or not (RAML `StatusCondition`).
+/// A status condition (RAML `StatusCondition`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct StatusCondition {
-    /// What: `healthy`.
+    /// The condition's name: `healthy`.
     pub name: String,
     /// When its value last changed.
     pub last_changed: String,
-    /// As of when this is.
+    /// The time of this report.
     pub last_updated: String,
     /// `true` or `false`.
     pub value: String,
-    /// Why.
+    /// The reason for the value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
 }
@@ -446,7 +446,7 @@ pub struct StatusCondition {
 /// Addresses in a network (RAML `NetworkStatus`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NetworkStatus {
-    /// The network's name, where it has one.
+    /// The network's name, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     /// The addresses.
@@ -460,57 +460,57 @@ pub struct NetworkStatus {
 pub struct ContainerStatus {
     /// Its name.
     pub name: String,
-    /// Mesos' name for its state: `TASK_RUNNING`.
+    /// The Mesos task state, such as `TASK_RUNNING`.
     pub status: String,
-    /// Since when.
+    /// When the status last changed.
     pub status_since: String,
-    /// Why, for people.
+    /// A readable reason for the status.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
-    /// What its check says.
+    /// The health check result.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<StatusCondition>,
-    /// The instance's id and the container's name.
+    /// The instance ID followed by the container name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub container_id: Option<String>,
     /// Its ports.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub endpoints: Vec<EndpointStatus>,
-    /// What it takes of its node.
+    /// Allocated resources.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<PodResources>,
-    /// As of when this is.
+    /// The time of this report.
     pub last_updated: String,
     /// When it last changed.
     pub last_changed: String,
 }
 
-/// A port of a container that runs (RAML `ContainerEndpointStatus`).
+/// A port of a running container (RAML `ContainerEndpointStatus`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct EndpointStatus {
     /// Its name.
     pub name: String,
-    /// Its host port, where it has one.
+    /// The host port, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allocated_host_port: Option<u16>,
-    /// What the check on it says.
+    /// The result of the health check on this port.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub healthy: Option<bool>,
 }
 
-/// An instance that has ended (RAML `TerminationHistory`).
+/// A terminated instance (RAML `TerminationHistory`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TerminationHistory {
-    /// Which one.
+    /// The instance ID.
     #[serde(rename = "instanceID")]
     pub instance_id: String,
     /// When it started.
     pub started_at: String,
-    /// When it ended, or the cluster learnt of it.
+    /// When it terminated, or when the cluster detected that.
     pub terminated_at: String,
-    /// Why, for people.
+    /// A readable reason for the termination.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
     /// Its containers.
@@ -518,28 +518,28 @@ pub struct TerminationHistory {
     pub containers: Vec<ContainerTermination>,
 }
 
-/// A container that has ended (RAML `ContainerTerminationHistory`).
+/// A terminated container (RAML `ContainerTerminationHistory`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ContainerTermination {
-    /// The instance's id and the container's name.
+    /// The instance ID followed by the container name.
     pub container_id: String,
-    /// Mesos' name for how it ended.
+    /// The final Mesos task state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_known_state: Option<String>,
-    /// How, where it is known.
+    /// Termination details, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub termination: Option<TerminationState>,
 }
 
-/// How a container ended (RAML `ContainerTerminationState`).
+/// A container's termination details (RAML `ContainerTerminationState`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TerminationState {
-    /// Its exit code, where it had one.
+    /// The exit code, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exit_code: Option<i32>,
-    /// Why, for people.
+    /// A readable reason for the termination.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
 }
@@ -548,11 +548,11 @@ pub struct TerminationState {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PodInstance {
-    /// `<path _ joined>.marathon-<uuid>`.
+    /// `<path>.marathon-<uuid>`, with underscores for the path's slashes.
     pub instance_id: String,
-    /// How it is.
+    /// The instance's state.
     pub state: InstanceState,
-    /// Where it is.
+    /// The instance's node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub agent_info: Option<AgentInfo>,
     /// The version it was launched for.
@@ -561,34 +561,34 @@ pub struct PodInstance {
     pub unreachable_strategy: UnreachableStrategy,
 }
 
-/// How an instance is (RAML `InstanceState`).
+/// An instance's state (RAML `InstanceState`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct InstanceState {
-    /// Marathon's name for its state: `Running`.
+    /// Marathon's condition name, such as `Running`.
     pub condition: String,
-    /// Since when.
+    /// When the condition last changed.
     pub since: String,
-    /// When it was seen running.
+    /// When it was first reported running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub active_since: Option<String>,
-    /// What its checks say.
+    /// The health check result.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub healthy: Option<bool>,
-    /// What is wanted of it: `Running` or `Decommissioned`.
+    /// The desired state: `Running` or `Decommissioned`.
     pub goal: String,
 }
 
-/// Where an instance is (RAML `AgentInfo`).
+/// An instance's node (RAML `AgentInfo`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AgentInfo {
-    /// Where its ports are reached.
+    /// The node's address.
     pub host: String,
-    /// Its node.
+    /// The node's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub agent_id: Option<String>,
-    /// What constraints may name of the node.
+    /// Node attributes that constraints can refer to.
     #[serde(default)]
     pub attributes: Vec<AgentAttribute>,
 }

@@ -1,17 +1,17 @@
-//! The launch queue: apps and pods that miss instances, and why.
+//! The launch queue: apps and pods that are missing instances, and why.
 
 use super::{App, Number, Pod};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Answer of `GET /v2/queue` (RAML `Queue`).
+/// Response of `GET /v2/queue` (RAML `Queue`).
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Queue {
-    /// The apps and pods that miss instances.
+    /// The apps and pods that are missing instances.
     pub queue: Vec<QueueItem>,
 }
 
-/// An app or a pod that misses instances (RAML `QueueItem`).
+/// An app or pod that is missing instances (RAML `QueueItem`).
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct QueueItem {
@@ -21,67 +21,67 @@ pub struct QueueItem {
     /// The pod; absent for an app.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod: Option<Pod>,
-    /// How many it misses.
+    /// Number of missing instances.
     pub count: u32,
-    /// How long its launches wait after failures.
+    /// The launch backoff after failures.
     pub delay: Delay,
-    /// Since when it waits.
+    /// When it started waiting.
     pub since: String,
-    /// What the nodes said.
+    /// A summary of the placement attempt.
     pub processed_offers_summary: ProcessedOffersSummary,
-    /// The nodes that do not do, where asked for.
+    /// The rejected nodes, if requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_unused_offers: Option<Vec<UnusedOffer>>,
 }
 
-/// A node that does not do (RAML `UnusedOffer`).
+/// A node that was rejected for placement (RAML `UnusedOffer`).
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct UnusedOffer {
-    /// What it has to give.
+    /// The node's free resources.
     pub offer: Offer,
-    /// Why it does not do.
+    /// Why the node was rejected.
     pub reason: Vec<String>,
-    /// When it was looked at.
+    /// When the node was evaluated.
     pub timestamp: String,
 }
 
-/// What a node has to give (RAML `Offer`).
+/// A node's free resources (RAML `Offer`).
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Offer {
-    /// The node's name: it is always the same offer.
+    /// The node's name, because each node has one fixed offer.
     pub id: String,
-    /// Where its ports are reached.
+    /// The node's address.
     pub hostname: String,
     /// The node's name.
     pub agent_id: String,
-    /// What is free.
+    /// Free resources.
     pub resources: Vec<OfferResource>,
-    /// What constraints may name.
+    /// Node attributes that constraints can refer to.
     pub attributes: Vec<AgentAttribute>,
 }
 
-/// An amount of something, or numbers of ports (RAML `OfferResource`).
+/// A scalar resource or a set of port ranges (RAML `OfferResource`).
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct OfferResource {
     /// `cpus`, `mem`, `disk` or `ports`.
     pub name: String,
     /// Always `*`.
     pub role: String,
-    /// How much.
+    /// The amount of a scalar resource.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scalar: Option<Number>,
-    /// Which.
+    /// The port ranges.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ranges: Option<Vec<NumberRange>>,
 }
 
-/// Numbers one after another, both ends included (RAML `NumberRange`).
+/// An inclusive range (RAML `NumberRange`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NumberRange {
-    /// The lowest.
+    /// The first number.
     pub begin: u16,
-    /// The highest.
+    /// The last number.
     pub end: u16,
 }
 
@@ -95,7 +95,7 @@ pub struct AgentAttribute {
 }
 
 impl QueueItem {
-    /// The path of the app or pod.
+    /// Returns the path of the app or pod.
     pub fn id(&self) -> &str {
         let app = self.app.as_ref().map(|it| &it.id);
         app.or(self.pod.as_ref().map(|it| &it.id)).map_or("", String::as_str)
@@ -106,41 +106,41 @@ impl QueueItem {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Delay {
-    /// So long no launch is tried, seconds.
+    /// Time until the next launch attempt.
     pub time_left_seconds: u64,
-    /// Whether launches are tried now.
+    /// Whether the delay has elapsed.
     pub overdue: bool,
 }
 
-/// What the nodes said (RAML `ProcessedOffersSummary`); a node counts as an offer.
+/// A summary of placement, with each node as one offer (RAML `ProcessedOffersSummary`).
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ProcessedOffersSummary {
-    /// Nodes looked at.
+    /// Nodes evaluated.
     pub processed_offers_count: Number,
-    /// Nodes that did not do.
+    /// Nodes rejected.
     pub unused_offers_count: Number,
-    /// When one did not do.
+    /// When a node was last rejected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_unused_offer_at: Option<String>,
-    /// When one took an instance.
+    /// When an instance was last placed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_used_offer_at: Option<String>,
-    /// Reasons, in the order in which they are looked at.
+    /// Rejection reasons, in evaluation order.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reject_summary_last_offers: Option<Vec<DeclinedOfferStep>>,
-    /// The same.
+    /// The same as `rejectSummaryLastOffers`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reject_summary_launch_attempt: Option<Vec<DeclinedOfferStep>>,
 }
 
-/// One reason (RAML `DeclinedOfferStep`).
+/// One placement filter (RAML `DeclinedOfferStep`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DeclinedOfferStep {
-    /// Marathon's name for it.
+    /// Marathon's name for the reason.
     pub reason: String,
-    /// Nodes that failed here.
+    /// Nodes rejected by this filter.
     pub declined: u32,
-    /// Nodes that came so far.
+    /// Nodes that reached this filter.
     pub processed: u32,
 }

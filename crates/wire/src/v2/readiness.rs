@@ -7,40 +7,40 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ReadinessCheck {
-    /// The answers that mean ready.
+    /// HTTP statuses that mean ready.
     pub http_status_codes_for_ready: Vec<u16>,
-    /// From one probe to the next.
+    /// Interval between probes.
     pub interval_seconds: u64,
     /// Its name.
     pub name: String,
     /// Path and query.
     pub path: String,
-    /// The name of the app's port that is asked.
+    /// The name of the port to check.
     pub port_name: String,
-    /// Whether the last answer is kept to be shown.
+    /// Whether to keep the last response for display.
     pub preserve_last_response: bool,
     /// `HTTP` or `HTTPS`.
     pub protocol: String,
-    /// A probe that takes longer has no answer.
+    /// Timeout of each probe.
     pub timeout_seconds: u64,
 }
 
-/// What an instance answered last (RAML `TaskReadinessCheckResult`).
+/// An instance's latest readiness result (RAML `TaskReadinessCheckResult`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ReadinessResult {
     /// The check's name.
     pub name: String,
-    /// The instance's task id.
+    /// The task ID.
     pub task_id: String,
     /// Whether it is ready.
     pub ready: bool,
-    /// Its answer, where the check asks to keep it.
+    /// The last response, if `preserveLastResponse` is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_response: Option<ReadinessResponse>,
 }
 
-/// An HTTP answer (RAML `ReadinessCheckHttpResponse`).
+/// An HTTP response (RAML `ReadinessCheckHttpResponse`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ReadinessResponse {
@@ -48,6 +48,6 @@ pub struct ReadinessResponse {
     pub status: u16,
     /// Content type.
     pub content_type: String,
-    /// The body's beginning.
+    /// The start of the body.
     pub body: String,
 }

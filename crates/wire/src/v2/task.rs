@@ -1,4 +1,4 @@
-//! Tasks: what Marathon calls an instance's container.
+//! Tasks, Marathon's term for an instance's container.
 
 use super::{Health, Number};
 use schemars::JsonSchema;
@@ -10,14 +10,14 @@ use serde::{Deserialize, Serialize};
 pub struct Task {
     /// Its app.
     pub app_id: String,
-    /// Results of its health checks; absent while there is none.
+    /// Health check results. Absent until there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub health_check_results: Option<Vec<Health>>,
-    /// Where its ports are reached.
+    /// The node's address.
     pub host: String,
-    /// `<path _ joined>.<uuid>`; the UUID is the instance's id.
+    /// `<path>.<uuid>`, with underscores for the path's slashes. The UUID is the instance ID.
     pub id: String,
-    /// Its own addresses.
+    /// The instance's IP addresses.
     #[serde(default)]
     pub ip_addresses: Vec<IpAddress>,
     /// Its persistent volumes.
@@ -26,7 +26,7 @@ pub struct Task {
     /// Its host ports.
     #[serde(default)]
     pub ports: Vec<u16>,
-    /// Always `*`.
+    /// The resource role.
     #[serde(default)]
     pub role: String,
     /// The app's service ports.
@@ -38,12 +38,12 @@ pub struct Task {
     /// When it was placed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub staged_at: Option<String>,
-    /// When it was seen running.
+    /// When it was first reported running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started_at: Option<String>,
-    /// Mesos' name for its state: `TASK_RUNNING`.
+    /// The Mesos task state, such as `TASK_RUNNING`.
     pub state: String,
-    /// The app's version it was launched for.
+    /// The app version that it was launched for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
 }
@@ -54,11 +54,11 @@ pub struct Task {
 pub struct LocalVolume {
     /// Its app.
     pub run_spec_id: String,
-    /// Path inside.
+    /// Mount path in the container.
     pub container_path: String,
-    /// The reservation's id: the same for the instance's successor.
+    /// The reservation ID, which the instance's replacement keeps.
     pub uuid: String,
-    /// `<path _ joined>#<containerPath>#<uuid>`
+    /// `<path>#<containerPath>#<uuid>`, with underscores for the path's slashes.
     pub persistence_id: String,
 }
 
@@ -72,14 +72,14 @@ pub struct IpAddress {
     pub protocol: String,
 }
 
-/// Answer of lists and kills of tasks (RAML `TaskList`).
+/// Response to listing or killing tasks (RAML `TaskList`).
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct TaskList {
     /// The tasks.
     pub tasks: Vec<Task>,
 }
 
-/// Answer of the kill of one task (RAML `TaskSingle`).
+/// Response to killing one task (RAML `TaskSingle`).
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TaskSingle {
     /// The task.
@@ -89,55 +89,55 @@ pub struct TaskSingle {
 /// Body of `POST /v2/tasks/delete` (RAML `DeleteTasks`).
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct DeleteTasks {
-    /// Task ids.
+    /// Task IDs.
     pub ids: Vec<String>,
 }
 
-/// How an instance failed (RAML `TaskFailure`).
+/// An instance failure (RAML `TaskFailure`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TaskFailure {
     /// Its app.
     pub app_id: String,
-    /// Where it ran.
+    /// The node's address.
     pub host: String,
-    /// Why.
+    /// The reason for the failure.
     pub message: String,
     /// Its node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slave_id: Option<String>,
-    /// Mesos' name for how it ended.
+    /// The final Mesos task state.
     pub state: String,
-    /// Which one.
+    /// The task ID.
     pub task_id: String,
-    /// When.
+    /// The time of the failure.
     pub timestamp: String,
-    /// The app's version it was launched for.
+    /// The app version that it was launched for.
     pub version: String,
 }
 
-/// Counts by how new instances are (RAML `TaskStatsByVersion`); a group without instances is absent.
+/// Instance statistics by version (RAML `TaskStatsByVersion`). Empty categories are absent.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TaskStatsByVersion {
-    /// Those started after the last change of their number.
+    /// Instances started since the last scaling.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started_after_last_scaling: Option<Stats>,
-    /// Those that run the wanted configuration.
+    /// Instances with the current configuration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub with_latest_config: Option<Stats>,
-    /// Those that run an older one.
+    /// Instances with an older configuration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub with_outdated_config: Option<Stats>,
-    /// All.
+    /// All instances.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub total_summary: Option<Stats>,
 }
 
-/// A wrapper that Marathon has (RAML `Stats`).
+/// Marathon's wrapper for statistics (RAML `Stats`).
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Stats {
-    /// What is in it.
+    /// The statistics.
     pub stats: TaskStats,
 }
 
@@ -145,27 +145,27 @@ pub struct Stats {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TaskStats {
-    /// How many.
+    /// Instance counts.
     pub counts: TaskCounts,
-    /// How old those that run are.
+    /// The age of the running instances.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub life_time: Option<LifeTime>,
 }
 
-/// How many instances (RAML `TaskCounts`).
+/// Instance counts (RAML `TaskCounts`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TaskCounts {
-    /// On their way.
+    /// Starting.
     pub staged: u32,
     /// Running.
     pub running: u32,
-    /// With checks that all succeed.
+    /// Passing all health checks.
     pub healthy: u32,
     /// With a failing check.
     pub unhealthy: u32,
 }
 
-/// How old instances are, seconds (RAML `TaskLifeTime`).
+/// Instance ages in seconds (RAML `TaskLifeTime`).
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LifeTime {

@@ -1,4 +1,4 @@
-//! Apps and pods as lists and pages show them: how each is, and the little that is asked of all of them at once.
+//! Summaries and statuses of apps and pods.
 
 use super::Job;
 use crate::v2::Number;
@@ -6,35 +6,35 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Answer of `GET /v3/apps`.
+/// Response of `GET /v3/apps`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct AppSummaryList {
-    /// The apps and pods, by id.
+    /// The apps and pods, sorted by ID.
     pub apps: Vec<AppSummary>,
 }
 
-/// How an app is. `docs/status.md` says which word means what.
+/// An app's status. `docs/status.md` explains the values.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AppStatus {
-    /// `running`, `deploying`, `waiting`, `delayed`, `suspended`, `degraded`, `crash-looping` or `lost`; of a job also `idle` or
-    /// `failed`.
+    /// `running`, `deploying`, `waiting`, `delayed`, `suspended`, `degraded`, `crash-looping` or `lost`. Jobs can also
+    /// be `idle` or `failed`.
     pub status: String,
-    /// Why, in a few words: `memory`, `exit code 1`, `2 of 3`; absent where there is nothing to say.
+    /// A short reason, if any, such as `memory`, `exit code 1` or `2 of 3`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// Since when. It does not begin anew with each of several failures in a row.
+    /// When the status began. Consecutive failures do not reset it.
     pub since: String,
-    /// When the next launch is tried, where that is put off after failures.
+    /// The time of the next launch attempt, during backoff.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_retry_at: Option<String>,
-    /// How many instances failed and had to be replaced since the definition was changed last, or the app restarted.
+    /// Instances that failed and were replaced since the last definition change or restart.
     pub restarts: u32,
-    /// Whether it waits for a node or for better times: `lost`, `crash-looping`, `delayed` and `waiting` do.
+    /// Whether the app is waiting for a node or a retry: true for `lost`, `crash-looping`, `delayed` and `waiting`.
     pub waits: bool,
 }
 
-/// An app or a pod, in short.
+/// A summary of an app or pod.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AppSummary {
@@ -42,62 +42,62 @@ pub struct AppSummary {
     pub id: String,
     /// `app` or `pod`.
     pub kind: String,
-    /// How it is.
+    /// The status.
     #[serde(flatten)]
     pub how: AppStatus,
-    /// What there is of it.
+    /// Instance counts.
     pub instances: AppInstances,
-    /// Cores of each instance.
+    /// CPU cores per instance.
     pub cpus: Number,
-    /// MiB of memory of each instance.
+    /// MiB of memory per instance.
     pub mem: Number,
-    /// The wanted version.
+    /// The desired version.
     pub version: String,
-    /// When anything but the number of instances was changed last.
+    /// When anything other than the instance count last changed.
     pub configured_at: String,
     /// The launch versions of those instances, including the last failed one, that have an earlier definition or
     /// predate a restart. Scaling does not outdate a version. Omitted in lists.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub outdated_versions: Vec<String>,
-    /// The image; of a pod, that of its first container. Absent where none is named.
+    /// The image, if any. For a pod, that of its first container.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
     /// The images of the running instances, sorted. Absent when they all run `image`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub running_images: Vec<String>,
-    /// What `image` stood for when it was accepted, `sha256:…`: all instances have it, whatever the tag leads to by now.
+    /// The digest (`sha256:…`) that `image` resolved to when it was accepted. Instances use it even if the tag moves.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digest: Option<String>,
-    /// The deployment that changes it now.
+    /// The active deployment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deployment: Option<String>,
-    /// How an instance failed last.
+    /// The last instance failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_failure: Option<ShortFailure>,
-    /// What it has besides where it is a job: it runs to its end.
+    /// Job details, if the app is a job.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub job: Option<Job>,
-    /// Its labels; in lists only those whose name and value are short, and no more than 32.
+    /// The labels. Lists include at most 32 and omit long ones.
     pub labels: BTreeMap<String, String>,
 }
 
-/// An app's instances, counted; those that are to end count no more.
+/// An app's instance counts, excluding stopping instances.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AppInstances {
-    /// How many shall run.
+    /// Desired instances.
     pub wanted: u32,
-    /// How many are missing, and are to be launched.
+    /// Instances that still need to be launched.
     pub missing: u32,
-    /// Those on their way.
+    /// Starting instances.
     pub staged: u32,
-    /// Those that run.
+    /// Running instances.
     pub running: u32,
-    /// Those of them that serve: healthy, where the app has health checks.
+    /// Running instances that pass their health checks, or all running instances if there are no checks.
     pub healthy: u32,
-    /// Those of them that fail their health checks.
+    /// Running instances that fail their health checks.
     pub unhealthy: u32,
-    /// Those on nodes that are lost: nobody knows how they are.
+    /// Instances on lost nodes, whose state is unknown.
     pub lost: u32,
     /// Running instances that have an earlier definition than the desired one. Absent if there are none.
     #[serde(default, skip_serializing_if = "is_zero")]
@@ -106,19 +106,19 @@ pub struct AppInstances {
     pub checked: bool,
 }
 
-/// How an instance failed, in short.
+/// A summary of an instance failure.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ShortFailure {
-    /// When the cluster learnt of it.
+    /// When the cluster detected it.
     pub at: String,
-    /// Which instance, as a task's id.
+    /// The task ID.
     pub task: String,
-    /// Where it ran.
+    /// The node that it ran on.
     pub node: String,
-    /// The app's version it was launched for.
+    /// The app version that it was launched for.
     pub version: String,
-    /// Why, as far as it fits into 200 bytes.
+    /// The reason, truncated to 200 bytes.
     pub message: String,
 }
 

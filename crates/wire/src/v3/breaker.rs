@@ -1,30 +1,30 @@
-//! The guard against giving up most nodes at once.
+//! The node-loss circuit breaker.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Whether silent nodes are given up. While more than half of four or more are silent at once none is: it may be the leader who
-/// is cut off from them.
+/// The node-loss circuit breaker. It opens when more than half of at least four nodes are unresponsive, because the
+/// leader itself may be partitioned.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Breaker {
-    /// Whether it is open, and none is given up.
+    /// Whether the breaker is open. No nodes are marked as lost while it is.
     pub open: bool,
-    /// Since when; absent while it is closed.
+    /// When it opened. Absent while it is closed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<String>,
-    /// The nodes that are silent; none while it is closed.
+    /// The unresponsive nodes. Empty while it is closed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub silent: Vec<String>,
-    /// Of how many that are not given up.
+    /// Total number of nodes that are not lost.
     pub n_nodes: u32,
-    /// How many instances on them are not replaced.
+    /// Instances on the unresponsive nodes, which are not being replaced.
     pub n_instances: u32,
 }
 
-/// Answer of `POST /v3/breaker/force`.
+/// Response of `POST /v3/breaker/force`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct GivenUp {
-    /// The nodes that are lost from now on.
+    /// The nodes that were marked as lost.
     pub nodes: Vec<String>,
 }

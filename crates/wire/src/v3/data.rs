@@ -4,50 +4,50 @@ use crate::v2::Number;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Answer of `GET /v3/data`.
+/// Response of `GET /v3/data`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct DataList {
-    /// The snapshots, the newest first.
+    /// The snapshots, newest first.
     pub snapshots: Vec<DataSnapshot>,
-    /// Nodes whose stores could not be looked at, and why.
+    /// Nodes whose snapshot stores could not be queried.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unreachable: Vec<SilentStore>,
 }
 
-/// Data of an app, as they were at one moment.
+/// A point-in-time copy of an app's data.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DataSnapshot {
-    /// Its name and its time, such as `/staging-db@2026-12-24T13:05:00.000Z`.
+    /// The name and time, such as `/staging-db@2026-12-24T13:05:00.000Z`.
     pub id: String,
-    /// Its name: apps in the same group as it, at any depth, can begin with it.
+    /// The name. Apps in the same group or its subgroups can be initialized from the snapshot.
     pub name: String,
     /// When it was taken.
     pub taken: String,
-    /// Whose data they are.
+    /// The source app.
     pub app: String,
-    /// The paths in the container of the volumes that they were in; none: the app's dump command wrote them.
+    /// Container paths of the source volumes. Absent if the app's dump command produced the data.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub volumes: Vec<String>,
     /// MiB of data.
     pub size: Number,
-    /// MiB that they take in the store.
+    /// MiB used in the store.
     pub kept_size: Number,
-    /// `kept`, `making`, `failed`, or `broken`: it was kept, and lacks a part.
+    /// `kept` (ready), `making` (in progress), `failed`, or `broken` (part of the stored data is missing).
     pub status: String,
-    /// Why nothing can begin with it.
+    /// Why the snapshot is unusable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// The nodes whose store has it: apps can begin with it there.
+    /// The nodes that store the snapshot and can initialize apps from it.
     pub nodes: Vec<String>,
 }
 
-/// A node whose store could not be looked at.
+/// A node whose snapshot store could not be queried.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SilentStore {
     /// The node.
     pub node: String,
-    /// Why not.
+    /// The error.
     pub reason: String,
 }
 
@@ -55,15 +55,15 @@ pub struct SilentStore {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(example = DataRequest { app: "/staging/db".to_owned(), name: Some("/staging-db".to_owned()), ..DataRequest::default() })]
 pub struct DataRequest {
-    /// The app whose data are taken.
+    /// The app to snapshot.
     pub app: String,
-    /// What the snapshot is called; as the app, unless it is said.
+    /// The snapshot's name. Defaults to the app's path.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// Which instance's, where several have data of their own.
+    /// The instance to snapshot, if several have their own data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instance: Option<String>,
-    /// So many of this name are kept, from 1 to 1000; older ones are removed. 5 unless it is said.
+    /// Number of snapshots with this name to retain, from 1 to 1000. Default: 5.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keep: Option<u32>,
 }

@@ -4,28 +4,27 @@ use super::{Asker, Evidence, Provenance, Violation};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Answer of `GET /v3/deployments`.
+/// Response of `GET /v3/deployments`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DeploymentList {
-    /// Those under way and those that are remembered, oldest first.
+    /// Active and retained deployments, oldest first.
     pub deployments: Vec<Deployment>,
 }
 
-/// A deployment, also one that has ended.
+/// An active or finished deployment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Deployment {
-    /// Its name.
+    /// The deployment ID.
     pub id: String,
-    /// The version that the apps move to; also when it was accepted.
+    /// The target version, which is also the time at which it was accepted.
     pub version: String,
     /// `running`, `succeeded`, `failed`, `superseded`, `rolled-back` or `cancelled`.
     pub status: String,
-    /// What a CI job may end with, once it has ended: 0 where it succeeded, 3 where it failed, 5 where it was rolled
-    /// back, 9 where it was cancelled or superseded.
+    /// Exit code for CI jobs once it has finished: 0 succeeded, 3 failed, 5 rolled back, 9 cancelled or superseded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exit_code: Option<u8>,
-    /// By whom it is paused, and since when; absent: it is not.
+    /// Who paused it and when. Absent if it is not paused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused: Option<Pause>,
     /// The deployment that superseded it or rolled it back.
@@ -34,84 +33,84 @@ pub struct Deployment {
     /// When it ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ended_at: Option<String>,
-    /// It has failed when it makes no progress for so long; absent: it waits for ever.
+    /// It fails after this long without progress. Absent means no deadline.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_seconds: Option<u64>,
-    /// Whether it is rolled back when it has failed.
+    /// Whether it is rolled back automatically on failure.
     pub rollback: bool,
     /// Whether it restores earlier definitions; omitted if not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_rollback: bool,
-    /// Who asked for it, and what it was made of.
+    /// The requester, commit and build.
     #[serde(flatten)]
     pub provenance: Provenance,
-    /// What it changes.
+    /// The changes, one per app.
     pub changes: Vec<Change>,
-    /// What it waits for, in sentences; once it has failed, what it waited for then; empty if it ended otherwise.
+    /// Messages that explain what it is waiting for, or was waiting for when it failed. Empty for other outcomes.
     pub waiting: Vec<String>,
-    /// What instances of its apps left behind that failed: the last of each app; absent if there is nothing.
+    /// Diagnostics of the last failed instance of each app, if any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub evidence: Vec<Evidence>,
 }
 
-/// That a deployment does nothing until it is told to go on.
+/// A deployment's pause.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Pause {
-    /// Who wished it.
+    /// Who paused it.
     pub by: Asker,
-    /// Since when.
+    /// When it was paused.
     pub since: String,
 }
 
-/// Answer of `POST /v3/deploy`: the deployment, and what is to be said of the request.
+/// Response of `POST /v3/deploy`: the deployment, plus notes on the request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Deployed {
-    /// The deployment, as it is now.
+    /// The deployment's current state.
     #[serde(flatten)]
     pub deployment: Deployment,
-    /// The apps that are as wanted already, and run so.
+    /// Apps that were already in the desired state.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unchanged: Vec<String>,
-    /// What was accepted, and perhaps not meant.
+    /// Settings that were accepted but may be unintended.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Violation>,
 }
 
-/// What a deployment does to one app.
+/// A deployment's change to one app.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Change {
-    /// Which app.
+    /// The app's path.
     pub app: String,
     /// `create`, `remove`, `replace` or `scale`.
     pub action: String,
-    /// Its version before.
+    /// The previous version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
-    /// Its version after.
+    /// The new version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
-    /// Whether this part is done.
+    /// Whether this change is complete.
     pub settled: bool,
-    /// What runs of the app now; absent once the deployment has ended.
+    /// The app's current instance counts. Absent once the deployment has finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instances: Option<InstanceCounts>,
 }
 
-/// What runs of an app, old and new.
+/// An app's instance counts by version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct InstanceCounts {
-    /// How many shall run.
+    /// Desired instances.
     pub wanted: u32,
-    /// Those of the wanted version that are on their way.
+    /// Starting instances of the desired version.
     pub new_staged: u32,
-    /// Those of the wanted version that run.
+    /// Running instances of the desired version.
     pub new_running: u32,
-    /// Those of the wanted version that serve: they run, and are healthy where the app has health checks.
+    /// Instances of the desired version that are running and pass their health checks, if any.
     pub new_serving: u32,
-    /// Those of older versions that have not ended.
+    /// Instances of older versions that have not terminated.
     pub old: u32,
-    /// Those of older versions that serve.
+    /// Instances of older versions that are running and pass their health checks, if any.
     pub old_serving: u32,
 }

@@ -1,89 +1,90 @@
-//! Environments: groups that go as a whole, such as the preview of a pull request.
+//! Environments: groups that are removed as a unit, such as pull request previews.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Answer of `GET /v3/environments`.
+/// Response of `GET /v3/environments`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct EnvironmentList {
-    /// The environments, by path.
+    /// The environments, sorted by path.
     pub environments: Vec<Environment>,
 }
 
-/// A group that goes with all that is in it, when its time is over or somebody ends it.
+/// A group that is removed with all its contents when it expires or is deleted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Environment {
-    /// The group.
+    /// The group's path.
     pub path: String,
-    /// The group whose apps stand in for those that it does not have.
+    /// The base group, which provides the apps that the environment does not have.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub base: Option<String>,
-    /// Who has made it.
+    /// The user who created it.
     pub owner: String,
-    /// Where to read more, such as a pull request.
+    /// A related URL, such as a pull request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub link: Option<String>,
-    /// Since when it is there.
+    /// The creation time.
     pub since: String,
-    /// Until when; absent: until somebody ends it.
+    /// The expiry time. Absent means no expiry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<String>,
-    /// Whether its time is over, and what is left of it is on its way out.
+    /// Whether it has expired and is being removed.
     #[serde(default)]
     pub ending: bool,
-    /// Whether all of its apps were put to sleep: they run nothing, and keep their data.
+    /// Whether all its apps are suspended. They run no instances but keep their data.
     #[serde(default)]
     pub asleep: bool,
-    /// When that happens by itself, unless somebody changes something in it before; absent: it does not.
+    /// When it will be suspended automatically unless it changes first. Absent means never.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sleeps_at: Option<String>,
-    /// Its apps and pods, by id.
+    /// Its apps and pods, sorted by ID.
     pub apps: Vec<EnvironmentApp>,
 }
 
-/// An app of an environment, and where it is found.
+/// An app in an environment, with its addresses.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct EnvironmentApp {
-    /// Its id.
+    /// The app's path.
     pub id: String,
-    /// How it is, in one word.
+    /// The app's status.
     pub status: String,
     /// Its image.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
-    /// Its names in Consul.
+    /// Its service names in Consul.
     pub services: Vec<String>,
-    /// Where its instances are that run: host and first port of each.
+    /// The host and first port of each running instance.
     pub addresses: Vec<String>,
 }
 
-/// Body of `PUT /v3/environments/{id}`. What is not said of one that is there stays as it is.
+/// Body of `PUT /v3/environments/{id}`. Omitted fields of an existing environment are unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(example = EnvironmentRequest::example())]
 #[serde(rename_all = "camelCase")]
 pub struct EnvironmentRequest {
-    /// The group whose apps are copied, and stand in for those that are not.
+    /// The base group. Its apps are copied, or used in place if they are not copied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub base: Option<String>,
-    /// For how long from now on, such as `72h`, 90 days at most; a new one is there until somebody ends it unless it is said.
+    /// Lifetime from now, such as `72h`, up to 90 days. By default, a new environment does not expire.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl: Option<String>,
-    /// Its apps are put to sleep when nobody has changed anything in it for so long, such as `8h`; `0s`: never, like a new one
-    /// of which it is not said.
+    /// Suspend the apps after this long without changes, such as `8h`. `0s`, the default for a new environment, means
+    /// never.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sleep_after: Option<String>,
-    /// Put all of its apps to sleep, or wake those that sleep, as many instances of each as before. Not together with `apps`.
+    /// `true` suspends all apps, and `false` resumes them with their previous instance counts. Cannot be combined with
+    /// `apps`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub asleep: Option<bool>,
-    /// Where to read more, such as a pull request.
+    /// A related URL, such as a pull request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub link: Option<String>,
-    /// Whether all apps of the base are copied, and not only those that are named.
+    /// Copy all apps of the base, not only those in `apps`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub full: Option<bool>,
-    /// Whether deployments that hold one of the apps are superseded; it is 409 otherwise.
+    /// Supersede deployments that lock any of the apps, instead of failing with 409.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub force: Option<bool>,
     /// Run the copies' release commands even if they could migrate a database of the base; such a request is 422 otherwise.
@@ -92,25 +93,25 @@ pub struct EnvironmentRequest {
     /// Copy the apps without their release commands. Takes precedence over `allowBaseMigration`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub skip_release: Option<bool>,
-    /// The apps that are copied, by their ids in the base, such as `pay/api`. Those that are there already and are not named
-    /// stay as they are.
+    /// The apps to copy, by their IDs in the base, such as `pay/api`. Existing copies that are not listed are
+    /// unchanged.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub apps: BTreeMap<String, CopyRequest>,
 }
 
-/// In what a copy is to differ from its original.
+/// Overrides for a copied app.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CopyRequest {
-    /// Another image.
+    /// The image to use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
-    /// How many instances; one unless it is said.
+    /// Number of instances. Default: 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instances: Option<u32>,
-    /// Further variables, or others.
+    /// Environment variables to add or override.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, String>,
-    /// The snapshot with which its volumes begin, such as `/staging-db@latest`.
+    /// The snapshot to initialize its volumes from, such as `/staging-db@latest`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data: Option<String>,
 }

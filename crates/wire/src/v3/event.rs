@@ -1,22 +1,22 @@
-//! What happens, as it happens.
+//! Event and state streams.
 
 use super::{AppSummary, Deployment, Lock, Node};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A part of `GET /v3/stream`: what it names is so now, and all else is as it was told before.
+/// One update from `GET /v3/stream`. Anything that it does not mention is unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct StreamPart {
-    /// It is all there is: what a reader knows besides is gone.
+    /// Whether this is a full snapshot, which replaces the client's state.
     pub whole: bool,
-    /// Apps and pods, in short.
+    /// Summaries of apps and pods.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub apps: Vec<AppSummary>,
-    /// Apps and pods that are no more.
+    /// Removed apps and pods.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub gone_apps: Vec<String>,
-    /// Apps and pods to which something happened that their summary does not say: who shows their instances reads them again.
+    /// Apps and pods that changed in ways their summary does not show. Reload their instances.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub touched_apps: Vec<String>,
     /// Deployments.
@@ -25,37 +25,37 @@ pub struct StreamPart {
     /// Nodes, without their tasks.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<Node>,
-    /// Nodes that are no more.
+    /// Removed nodes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub gone_nodes: Vec<String>,
-    /// All locks and pins, where one has changed.
+    /// All locks and pins, if any has changed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub locks: Option<Vec<Lock>>,
 }
 
-/// Something that happened: the data of an event of `GET /v3/events` and `GET /v3/deployments/{deployment}/events`.
+/// An event from `GET /v3/events` or `GET /v3/deployments/{deployment}/events`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ClusterEvent {
-    /// What it is called, as `instance-exited`.
+    /// The event type, such as `instance-exited`.
     #[serde(rename = "type")]
     pub kind: String,
-    /// When.
+    /// The time of the event.
     pub at: String,
-    /// What, in a sentence.
+    /// A readable description.
     pub message: String,
-    /// Of which app or group.
+    /// The related app or group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app: Option<String>,
-    /// Of which instance, as a task's id.
+    /// The related instance, as a task ID.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instance: Option<String>,
-    /// On which node.
+    /// The related node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// Of which deployment.
+    /// The related deployment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deployment: Option<String>,
-    /// Who asked for it; absent: it came about by itself.
+    /// The user who caused it. Absent for automatic events.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<String>,
 }

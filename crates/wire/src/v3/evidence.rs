@@ -1,73 +1,73 @@
-//! What a failed instance left behind.
+//! Failure diagnostics.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// How an instance failed, and what it left behind.
+/// Diagnostics of a failed instance.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Evidence {
     /// Its app.
     pub app: String,
-    /// Its name, as in `/v2/tasks`.
+    /// The task ID.
     pub task: String,
-    /// Where it ran.
+    /// The node that it ran on.
     pub node: String,
-    /// The app's version it was launched for.
+    /// The app version that it was launched for.
     pub version: String,
-    /// When the cluster learnt of it.
+    /// When the cluster detected the failure.
     pub at: String,
-    /// Why it failed, in a sentence.
+    /// The reason for the failure.
     pub message: String,
-    /// The container of a pod that ended first.
+    /// For a pod, the container that exited first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub container: Option<String>,
     /// The exit code.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exit_code: Option<i64>,
-    /// The signal that ended it, such as `KILL`.
+    /// The signal that killed it, such as `KILL`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signal: Option<String>,
-    /// The kernel ended it for want of memory.
+    /// Whether it was killed for running out of memory.
     pub out_of_memory: bool,
-    /// Docker's own remark.
+    /// The error reported by Docker.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
-    /// What a health check that failed was answered last.
+    /// The last failed health check.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub health: Option<HealthAnswer>,
-    /// The last lines that it wrote, oldest first; empty as long as its agent has not told them.
+    /// The last log lines, oldest first. Empty until the agent has reported them.
     pub lines: Vec<LogLine>,
-    /// How many lines before these its agent keeps on the node.
+    /// Number of earlier lines that the agent keeps on the node.
     pub more_lines: u32,
-    /// Why there are no lines although there may have been some.
+    /// Why the log lines are unavailable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub missing: Option<String>,
 }
 
-/// What a health check was answered that failed.
+/// The result of a failed health check.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct HealthAnswer {
-    /// When.
+    /// The time of the check.
     pub at: String,
-    /// The HTTP status, where there was one.
+    /// The HTTP status, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status: Option<u16>,
-    /// Why it counts as a failure.
+    /// Why the check failed.
     pub cause: String,
-    /// How the answer's body begins.
+    /// The start of the response body.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub body: Option<String>,
 }
 
-/// A line that a container wrote.
+/// A container log line.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LogLine {
-    /// When, as Docker has it.
+    /// The timestamp from Docker.
     pub at: String,
     /// `stdout` or `stderr`.
     pub stream: String,
-    /// The line, without its end.
+    /// The line, without the newline.
     pub text: String,
 }

@@ -1,4 +1,4 @@
-//! Why something is as it is, and what would help.
+//! Explanations of statuses, with suggested fixes.
 
 use super::{AppStatus, Evidence, InstanceCounts};
 use crate::v2::DeclinedOfferStep;
@@ -6,90 +6,89 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-/// Answer of `GET /v3/apps/{id}/explain`.
+/// Response of `GET /v3/apps/{id}/explain`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Explanation {
-    /// Which app or pod.
+    /// The path of the app or pod.
     pub app: String,
-    /// How it is.
+    /// The status.
     #[serde(flatten)]
     pub how: AppStatus,
-    /// What runs of it.
+    /// Instance counts.
     pub instances: InstanceCounts,
-    /// How many instances it misses.
+    /// Number of missing instances.
     pub missing: u32,
-    /// The deployment that changes it now.
+    /// The active deployment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deployment: Option<String>,
-    /// Why it is so, in sentences; empty where all is well.
+    /// Messages that explain the status. Empty if there is no problem.
     pub waiting: Vec<String>,
-    /// Reasons for which nodes decline, in the order in which they are looked at.
+    /// Reasons for rejecting nodes, in evaluation order.
     pub reasons: Vec<DeclinedOfferStep>,
-    /// Each node that does not do.
+    /// The rejected nodes.
     pub nodes: Vec<NodeExplanation>,
-    /// The node that lacks least; absent where one does, or there is none.
+    /// The node that is closest to fitting. Absent if a node fits or there are no nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub closest: Option<ClosestNode>,
-    /// Changes of the definition with which all that is missing has a place, the smallest first. Each was tried on a copy
-    /// of the cluster.
+    /// Definition changes that would place all missing instances, smallest first. Each was verified with a dry run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub suggestions: Vec<Suggestion>,
-    /// What the instance left behind that failed last; absent if none has.
+    /// Diagnostics of the last failed instance, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evidence: Option<Evidence>,
 }
 
-/// Why a node does not do.
+/// Why a node was rejected.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NodeExplanation {
-    /// Which node.
+    /// The node's name.
     pub node: String,
     /// The reason's name.
     pub reason: String,
-    /// What is missing there.
+    /// What the node lacks.
     pub detail: String,
 }
 
-/// The node that is nearest to taking one more instance.
+/// The node that is closest to fitting one more instance.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ClosestNode {
-    /// Which node.
+    /// The node's name.
     pub node: String,
-    /// All that it lacks, such as `4192 MiB of memory`.
+    /// Everything that it lacks, such as `4192 MiB of memory`.
     pub lacks: Vec<String>,
 }
 
-/// A change that would place what is missing.
+/// A change that would place the missing instances.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Suggestion {
-    /// What is changed, in words: `mem 3900 instead of 8192`.
+    /// A description, such as `mem 3900 instead of 8192`.
     pub what: String,
-    /// The change as a merge patch (RFC 7396) of the definition, as `PATCH /v2/apps/{id}` takes it.
+    /// The change as a merge patch (RFC 7396) for `PATCH /v2/apps/{id}`.
     #[schemars(with = "Map<String, Value>")]
     pub set: Value,
-    /// The same on the command line; absent for a pod, which is changed from a file.
+    /// The equivalent CLI command. Absent for pods, which are updated from a file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub command: Option<String>,
 }
 
-/// Why a deployment waits or failed, an instance ended, or a node takes nothing new.
+/// An explanation of the status of a deployment, instance or node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Account {
     /// `deployment`, `instance` or `node`.
     pub kind: String,
-    /// Its name.
+    /// Its ID or name.
     pub id: String,
-    /// How it is, in one word.
+    /// Its status.
     pub status: String,
-    /// Since when, where that is known.
+    /// When the status began, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<String>,
-    /// Why, in sentences; what matters most comes first.
+    /// The reasons, most important first.
     pub because: Vec<String>,
-    /// What the instance left behind that failed.
+    /// Diagnostics of the failed instance.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evidence: Option<Evidence>,
-    /// What to do or to look at next: lines for a shell.
+    /// Suggested shell commands to run next.
     pub next: Vec<String>,
 }

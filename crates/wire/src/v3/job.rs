@@ -1,59 +1,59 @@
-//! Jobs: apps that run to their ends, and how they did.
+//! Jobs (apps that run to completion) and their runs.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// What an app that is a job has besides.
+/// A job's schedule and runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Job {
-    /// When it runs by itself, as `cron` has it; absent: when it is deployed.
+    /// The cron schedule. Absent if the job runs when it is deployed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub schedule: Option<String>,
-    /// Where it is so late, such as `Europe/Berlin`; absent: in UTC.
+    /// The schedule's time zone, such as `Europe/Berlin`. Default: UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time_zone: Option<String>,
     /// When it runs next.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_run_at: Option<String>,
-    /// The run that is under way.
+    /// The run in progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<JobRun>,
-    /// Those that ended, the newest first; in lists only the last that was not skipped.
+    /// Finished runs, newest first. Lists include only the last one that was not skipped.
     pub runs: Vec<JobRun>,
 }
 
-/// One time that a job ran, or was to.
+/// One run of a job, which may have been skipped.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct JobRun {
-    /// The first has 1.
+    /// The run number, starting at 1.
     pub number: u64,
-    /// The deployment that had it run; absent: it was time.
+    /// The deployment that triggered the run. Absent for a scheduled run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deployment: Option<String>,
-    /// The time of the schedule for which it was; absent: somebody deployed it.
+    /// The scheduled time. Absent if a deployment triggered the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scheduled_for: Option<String>,
-    /// The version that was wanted then.
+    /// The desired version at the time of the run.
     pub version: String,
-    /// When it began.
+    /// The start time.
     pub started_at: String,
-    /// When it ended; absent while it is under way.
+    /// The end time. Absent while the run is in progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ended_at: Option<String>,
-    /// `succeeded`, `failed`, `stopped` or `skipped`; absent while it is under way.
+    /// `succeeded`, `failed`, `stopped` or `skipped`. Absent while the run is in progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub result: Option<String>,
-    /// So many tries failed that had been started.
+    /// Number of attempts that started and failed.
     pub failures: u32,
-    /// The instance of the last try, as a task's id.
+    /// The task ID of the last attempt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub task: Option<String>,
-    /// Its exit code, where it had one.
+    /// The exit code, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exit_code: Option<i64>,
-    /// Why it ended so, for people.
+    /// A readable reason for the result.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
 }

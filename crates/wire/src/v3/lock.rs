@@ -3,36 +3,36 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Answer of `GET /v3/locks`.
+/// Response of `GET /v3/locks`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LockList {
     /// The locks and pins, oldest first.
     pub locks: Vec<Lock>,
 }
 
-/// What somebody holds against changes by others, or what stays at a version.
+/// A lock, which blocks changes by other users, or a pin, which keeps an app at a version.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Lock {
-    /// Its name.
+    /// The lock ID.
     pub id: String,
-    /// The app, pod or group that it is on; a group with everything in it.
+    /// The locked app, pod or group. A group lock covers the group's contents.
     pub path: String,
-    /// `manual`: only its owner changes what is there. `pin`: the definition stays, whoever asks.
+    /// `manual` allows changes only by the owner. `pin` blocks definition changes by anyone.
     pub kind: String,
-    /// Who has it.
+    /// The user who holds it.
     pub owner: String,
-    /// Why.
+    /// The reason for the lock.
     pub reason: String,
-    /// Where to read more.
+    /// A related URL.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub link: Option<String>,
-    /// Since when.
+    /// When it was acquired.
     pub since: String,
-    /// Until when; absent: until somebody ends it.
+    /// The expiry time. Absent means no expiry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<String>,
-    /// The version that a pin holds.
+    /// The pinned version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
 }
@@ -46,13 +46,13 @@ pub struct LockRequest {
     /// `manual`, the default, or `pin`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
-    /// Why. Needed for a new manual lock.
+    /// The reason. Required for a new manual lock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// For how long, such as `90m`: 2 hours unless it is said, a week at most; a pin holds until it is ended.
+    /// Duration, such as `90m`, up to a week. Default: 2 hours for a lock and no expiry for a pin.
     #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
     pub lasts: Option<String>,
-    /// Where to read more, such as an issue or a build.
+    /// A related URL, such as an issue or a build.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub link: Option<String>,
 }

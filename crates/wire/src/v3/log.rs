@@ -1,16 +1,16 @@
-//! What containers wrote.
+//! Container logs.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A line that a container wrote: one of `GET /v3/logs`.
+/// A log line from `GET /v3/logs`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LoggedLine {
-    /// When the engine read it: RFC 3339, UTC, nine decimals.
+    /// When Docker read the line, in RFC 3339 format (UTC, nine decimals).
     pub time: String,
     /// Its app or pod.
     pub app: String,
-    /// Its instance, as a task's id.
+    /// The task ID.
     pub instance: String,
     /// The pod's container.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -19,7 +19,7 @@ pub struct LoggedLine {
     pub node: String,
     /// `stdout` or `stderr`.
     pub stream: String,
-    /// The line, without its end.
+    /// The line, without the newline.
     pub text: String,
     /// With `exact=true`: a chunk of a job's output in Base64, in place of `text`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -29,35 +29,35 @@ pub struct LoggedLine {
     pub last: bool,
 }
 
-/// What is said about lines that are missing.
+/// A notice about missing lines.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LogNotice {
-    /// For people.
+    /// A readable description.
     pub message: String,
-    /// Whose lines were left out.
+    /// The instance whose lines were skipped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instance: Option<String>,
-    /// The node that did not answer, or not to the end.
+    /// The node whose response was missing or incomplete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// How many lines were left out, where that is known.
+    /// Number of skipped lines, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lines: Option<u64>,
 }
 
-/// A notice where each line is an object.
+/// A notice in an NDJSON stream.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LogNoticeLine {
     /// The notice.
     pub notice: LogNotice,
 }
 
-/// The data of an event of `GET /v3/logs`.
+/// The data of a server-sent event from `GET /v3/logs`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LogLines {
-    /// Lines, in the order of time.
+    /// Lines in chronological order.
     pub lines: Vec<LoggedLine>,
-    /// What is missing.
+    /// Notices about missing lines.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notices: Vec<LogNotice>,
 }

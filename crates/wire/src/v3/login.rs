@@ -1,31 +1,31 @@
-//! Who a browser or a terminal belongs to.
+//! Sessions and single sign-on.
 
 use super::Token;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Answer of `GET /v3/session`: who asks, and what he may do.
+/// Response of `GET /v3/session`: the caller's identity and permissions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Session {
-    /// Whether a token is needed for more than this.
+    /// Whether the API requires authentication.
     pub needs_token: bool,
-    /// Who asks; absent where there is no token.
+    /// The caller's name. Absent without a token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// What he may do; absent: nothing.
+    /// The caller's role. Absent if the caller has no access.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
-    /// With what.
+    /// The path that the role applies to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scope: Option<String>,
-    /// Until when.
+    /// The token's expiry time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<String>,
-    /// Whether he has logged in by the identity provider: to end the session ends that.
+    /// Whether this is a single sign-on session. Ending it revokes its token.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub of_login: bool,
-    /// By what people log in, as they call it; absent: by tokens alone.
+    /// The identity provider's display name. Absent if single sign-on is not configured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provider: Option<String>,
 }
@@ -33,42 +33,42 @@ pub struct Session {
 /// Body of `POST /v3/session`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SessionRequest {
-    /// The token that the browser shall keep.
+    /// The token to store in the session cookie.
     pub token: String,
 }
 
-/// Answer of `POST /v3/login`.
+/// Response of `POST /v3/login`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LoginBegun {
-    /// Where the browser goes: it comes back to `/ui/login` with what `POST /v3/login/code` wants.
+    /// The authorization URL. The provider redirects back to `/ui/login` with the parameters for `POST /v3/login/code`.
     pub url: String,
 }
 
-/// Body of `POST /v3/login/code`: what the provider gave to the browser.
+/// Body of `POST /v3/login/code`: the parameters of the provider's redirect.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LoginRequest {
-    /// As it stands in the address.
+    /// The `code` query parameter.
     pub code: String,
-    /// As it stands in the address.
+    /// The `state` query parameter.
     pub state: String,
 }
 
-/// Answer of `POST /v3/login/device`.
+/// Response of `POST /v3/login/device`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DeviceLogin {
-    /// What the person opens, anywhere …
+    /// The verification URL, which the user can open on any device.
     pub url: String,
-    /// … and types there.
+    /// The code that the user enters there.
     pub user_code: String,
-    /// The same, with the code in it; absent where the provider has none.
+    /// The verification URL with the code included, if the provider supports it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub url_with_code: Option<String>,
-    /// By what the device asks whether it is done. It is for nobody else.
+    /// The code for polling. Keep it secret.
     pub device_code: String,
-    /// From one question to the next.
+    /// The polling interval.
     pub interval_seconds: u64,
-    /// So long the person may take.
+    /// Time until the codes expire.
     pub lasts_seconds: u64,
 }
 
@@ -76,21 +76,21 @@ pub struct DeviceLogin {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DeviceRequest {
-    /// As it was told.
+    /// The device code from `POST /v3/login/device`.
     pub device_code: String,
-    /// The interval that the device keeps now, as it was told last.
+    /// The most recently received polling interval.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub interval_seconds: Option<u64>,
 }
 
-/// Answer of `POST /v3/login/device/look`: one of the two.
+/// Response of `POST /v3/login/device/look`. Exactly one field is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DeviceAnswer {
-    /// The person has yet to say yes: ask again after so long.
+    /// The login is pending. Poll again after this interval.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub interval_seconds: Option<u64>,
-    /// The person has logged in, and this is the device's token.
+    /// The token, once the user has logged in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token: Option<Token>,
 }

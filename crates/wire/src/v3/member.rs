@@ -1,83 +1,83 @@
-//! Members of the control plane, as they say themselves.
+//! The self-reported status of servers.
 
 use crate::v2::Number;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Answer of `GET /v3/members`.
+/// Response of `GET /v3/members`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct MemberList {
-    /// The members, by address.
+    /// The servers, sorted by address.
     pub members: Vec<Member>,
 }
 
-/// A member of the control plane, as it says itself; or that it says nothing.
+/// A control plane server and its status.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Member {
-    /// Where its API is, `host:port`.
+    /// The API address, `host:port`.
     pub address: String,
-    /// Its number among the members, by which it is removed, also where it says nothing; absent where nobody knows it yet.
+    /// The server ID, used to remove it. Also set for unreachable servers; absent if not yet known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<u64>,
-    /// `leading`, `following`, `leaderless` where it knows no leader, or `unreachable`.
+    /// `leading`, `following`, `leaderless` (it knows no leader) or `unreachable`.
     pub status: String,
     /// Why it is unreachable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// The rest is what it says itself; absent where it says nothing.
+    /// Self-reported details. Absent if the server is unreachable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state: Option<MemberState>,
 }
 
-/// What a member says of itself.
+/// A server's self-reported details.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberState {
-    /// Its number among the members.
+    /// The server ID.
     pub id: u64,
-    /// `voter`, or `learner` as long as it lacks some of what the others have.
+    /// `voter`, or `learner` while it is catching up.
     #[serde(default)]
     pub role: String,
     /// Ekiden's version.
     pub version: String,
     /// Its wall clock.
     pub time: String,
-    /// By how much that is ahead of the middle one of the members' clocks, milliseconds; less than nothing where it is behind.
+    /// Offset from the median of the servers' clocks, in milliseconds. Negative if it is behind.
     pub clock_ahead_ms: i64,
-    /// The term it is in.
+    /// The current Raft term.
     pub term: u64,
-    /// The last entry of the log that it has applied.
+    /// The last applied log index.
     pub applied: u64,
-    /// By how many entries it is behind the most advanced one that was asked.
+    /// Number of log entries behind the most advanced server queried.
     pub behind: u64,
-    /// Where its log is.
+    /// The data directory.
     pub data_dir: String,
-    /// MiB that are free there; absent where the disk does not say it in time.
+    /// Free MiB on the data disk. Absent if the query timed out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk_free: Option<Number>,
-    /// MiB of that disk.
+    /// Size of the data disk in MiB.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk_size: Option<Number>,
-    /// Whether there is no room for more of the log, and changes are refused.
+    /// Whether the disk is full, so that changes are rejected.
     pub disk_full: bool,
-    /// The backups that it writes by itself; absent where it writes none.
+    /// The status of scheduled backups, if configured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<BackupState>,
 }
 
-/// How the backups of a member are.
+/// The status of a server's scheduled backups.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct BackupState {
     /// Where they are written.
     pub directory: String,
-    /// From one to the next, seconds.
+    /// The backup interval.
     pub every_seconds: u64,
     /// When the last one was written.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last: Option<String>,
-    /// Why the last attempt failed; absent where it did not.
+    /// The error, if the last attempt failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
 }

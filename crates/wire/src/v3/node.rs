@@ -1,4 +1,4 @@
-//! Nodes: what they offer, what is wrong with them, and how they are emptied.
+//! Nodes: capacity, conditions, cordons and drains.
 
 use super::{Breaker, Orphan, Suggestion};
 use crate::v2::{Number, Task};
@@ -6,54 +6,54 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Answer of `GET /v3/nodes`.
+/// Response of `GET /v3/nodes`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct NodeList {
-    /// The nodes, by name.
+    /// The nodes, sorted by name.
     pub nodes: Vec<Node>,
-    /// Whether silent nodes are given up.
+    /// The node-loss circuit breaker.
     #[serde(default)]
     pub breaker: Breaker,
 }
 
-/// A machine that runs instances.
+/// A host that runs instances.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Node {
     /// Its name.
     pub name: String,
-    /// Where its instances' ports are reached.
+    /// The address at which its instances' ports are reachable.
     pub address: String,
-    /// `ready`, `cordoned` or `draining` by somebody's wish, `degraded`, `silent` where it is not given up because most are,
-    /// or `lost`.
+    /// `ready`, `cordoned`, `draining`, `degraded`, `silent` (unresponsive while the circuit breaker is open) or
+    /// `lost`.
     pub status: String,
     /// Why it is cordoned, drained or degraded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// When it was given up.
+    /// When it was marked as lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost_since: Option<String>,
-    /// Who has closed it for new instances; absent: nobody has.
+    /// The cordon, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cordon: Option<Cordon>,
-    /// What it offers.
+    /// Total resources.
     pub capacity: Resources,
-    /// What its instances and orphans hold.
+    /// Resources allocated to instances and orphans.
     pub used: Resources,
-    /// The range of host ports it offers.
+    /// The host port range.
     pub ports: PortRange,
-    /// How many host ports its instances and orphans hold.
+    /// Number of host ports allocated to instances and orphans.
     pub used_ports: u32,
-    /// What constraints may name.
+    /// Attributes that constraints can refer to.
     pub attributes: BTreeMap<String, String>,
-    /// Versions of its agent and its Docker engine.
+    /// Versions of its agent and Docker daemon.
     pub versions: BTreeMap<String, String>,
-    /// How many instances it has; also ended ones whose containers were not yet confirmed removed.
+    /// Number of instances, including terminated ones whose containers are not yet confirmed as removed.
     pub n_instances: u32,
-    /// Containers on its engine that no assignment covers; absent if there are none.
+    /// Orphaned containers, if any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub orphans: Vec<Orphan>,
-    /// What is wrong with it, as far as that is seen; absent if nothing is, or it is lost.
+    /// Detected problems. Absent if there are none or the node is lost.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<NodeCondition>,
     /// Its instances; for `GET /v3/nodes/{node}` only.
@@ -61,30 +61,31 @@ pub struct Node {
     pub tasks: Option<Vec<Task>>,
 }
 
-/// Something that is wrong with a node.
+/// A problem on a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NodeCondition {
-    /// `docker-away`, `disk-pressure`, `agent-stuck` or `starts-fail`, for which nothing new starts there, or `consul-away`, or `clock-wrong`.
+    /// `docker-away`, `disk-pressure`, `agent-stuck`, `starts-fail`, `consul-away` or `clock-wrong`. The first four
+    /// prevent new instances from starting.
     pub name: String,
-    /// Since when, as far as that is known.
+    /// When it began, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<String>,
-    /// What it is, in a sentence.
+    /// A readable description.
     pub message: String,
 }
 
-/// Somebody has closed a node for new instances.
+/// A cordon, which keeps new instances off a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Cordon {
-    /// Whether its instances move to other nodes.
+    /// Whether the node is also being drained.
     pub drain: bool,
-    /// Who has closed it.
+    /// The user who cordoned it.
     pub by: String,
-    /// Why; empty: nobody said.
+    /// The reason. May be empty.
     pub reason: String,
-    /// Since when.
+    /// When it was cordoned.
     pub since: String,
-    /// When it opens by itself; absent: when somebody opens it.
+    /// The expiry time. Absent means no expiry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<String>,
 }
@@ -93,13 +94,13 @@ pub struct Cordon {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(example = CordonRequest::example())]
 pub struct CordonRequest {
-    /// Whether its instances are to move to other nodes; they stay unless this is true.
+    /// Also move the node's instances to other nodes. Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drain: Option<bool>,
-    /// Why.
+    /// The reason for the cordon.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// For how long, such as `90m`, a week at most; absent: until somebody opens it.
+    /// Duration, such as `90m`, up to a week. Default: no expiry.
     #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
     pub lasts: Option<String>,
 }
@@ -111,34 +112,34 @@ impl CordonRequest {
     }
 }
 
-/// Answer of `GET /v3/nodes/{node}/drain`: what draining the node would do now, or has left to do.
+/// Response of `GET /v3/nodes/{node}/drain`: the planned or remaining moves of a drain.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Drain {
-    /// What goes, by app.
+    /// Instances that will move, by app.
     pub moves: Vec<Move>,
-    /// What cannot go, by app.
+    /// Instances that cannot move, by app.
     pub stays: Vec<Stay>,
 }
 
-/// Where the instances of an app go.
+/// The destinations of an app's instances.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Move {
-    /// Which app or pod.
+    /// The path of the app or pod.
     pub app: String,
-    /// How many are started on which node.
+    /// Number of new instances per node.
     pub to: BTreeMap<String, u32>,
 }
 
-/// Instances of an app that cannot go.
+/// Instances of an app that cannot move.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Stay {
-    /// Which app or pod.
+    /// The path of the app or pod.
     pub app: String,
-    /// How many.
+    /// Number of instances.
     pub instances: u32,
-    /// Why, in a sentence.
+    /// The reason.
     pub why: String,
-    /// Changes of the definition with which they can, the smallest first.
+    /// Definition changes that would let them move, smallest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub suggestions: Vec<Suggestion>,
 }
@@ -154,11 +155,11 @@ pub struct Resources {
     pub disk: Number,
 }
 
-/// A range of ports, both ends included.
+/// An inclusive port range.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PortRange {
-    /// The lowest.
+    /// The first port.
     pub first: u16,
-    /// The highest.
+    /// The last port.
     pub last: u16,
 }

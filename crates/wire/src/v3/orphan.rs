@@ -1,44 +1,45 @@
-//! Containers that no assignment covers any more, and what becomes of them when they are adopted.
+//! Orphans (containers without an assignment) and their adoption.
 
 use super::Problem;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Answer of `GET /v3/orphans`.
+/// Response of `GET /v3/orphans`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct OrphanList {
-    /// The orphans, by node.
+    /// The orphans, sorted by node.
     pub orphans: Vec<Orphan>,
 }
 
-/// A container of this cluster that no assignment covers any more. It is left as it is until somebody removes it.
+/// A container of this cluster that no longer has an assignment. It is left untouched until a user removes or adopts
+/// it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Orphan {
-    /// The instance whose container it is.
+    /// The container's instance ID.
     pub id: String,
-    /// The node on whose engine it is.
+    /// The node that it is on.
     pub node: String,
-    /// The app's path, as the container's label has it.
+    /// The app's path, from the container's label.
     pub app: String,
-    /// The name of the node whose agent made it, as its label has it.
+    /// The node whose agent created it, from the container's label.
     pub made_by: String,
-    /// Whether it runs.
+    /// Whether it is running.
     pub running: bool,
-    /// Why nobody speaks of it.
+    /// Why it has no assignment.
     pub reason: String,
     /// When it was found.
     pub since: String,
-    /// Somebody ordered that it be ended and removed.
+    /// Whether its removal was requested.
     pub removing: bool,
 }
 
-/// Answer of `GET` and `POST /v3/orphans/adoption`: what adopting orphans would do, or what it does.
+/// Response of `GET` and `POST /v3/orphans/adoption`: the predicted or actual result.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Adoption {
-    /// The apps whose instances they are, by id.
+    /// The orphans' apps, sorted by ID.
     pub apps: Vec<AdoptedApp>,
-    /// Those that cannot be adopted, whatever their app is.
+    /// Orphans that cannot be adopted, regardless of their app.
     pub left: Vec<LeftOrphan>,
 }
 
@@ -47,19 +48,19 @@ pub struct Adoption {
 pub struct AdoptedApp {
     /// Its path.
     pub id: String,
-    /// Those orphans: the instances whose containers they are.
+    /// The orphans' instance IDs.
     pub orphans: Vec<String>,
-    /// What the newest of them runs.
+    /// The image of the newest orphan.
     pub image: String,
-    /// Whether the cluster does not know the app: they bring it back.
+    /// Whether the app no longer exists and is re-created by the adoption.
     pub returns: bool,
-    /// How many instances it has then.
+    /// The app's instance count after the adoption.
     pub instances: u32,
-    /// How many are started besides.
+    /// Number of additional instances started.
     pub started: u32,
-    /// How many are stopped, because they took the places of these, or are out of date.
+    /// Number of instances stopped because they had replaced the orphans or are outdated.
     pub stopped: u32,
-    /// Why the cluster refuses it; absent: it does not.
+    /// The error, if the adoption is rejected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<Problem>,
 }
@@ -67,12 +68,12 @@ pub struct AdoptedApp {
 /// An orphan that cannot be adopted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LeftOrphan {
-    /// The instance whose container it is.
+    /// The container's instance ID.
     pub id: String,
-    /// The node on whose engine it is.
+    /// The node that it is on.
     pub node: String,
-    /// The app's path, as the container's label has it.
+    /// The app's path, from the container's label.
     pub app: String,
-    /// Why, in a sentence.
+    /// The reason.
     pub why: String,
 }

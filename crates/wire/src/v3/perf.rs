@@ -1,77 +1,77 @@
-//! What comparisons of builds have shown.
+//! Performance comparison reports.
 
 use super::Provenance;
 use crate::v2::Number;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Answer of `GET /v3/perf`.
+/// Response of `GET /v3/perf`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct PerfReportList {
-    /// The reports, the newest first.
+    /// The reports, newest first.
     pub reports: Vec<PerfReport>,
 }
 
-/// What a comparison of a build with the one before has shown.
+/// A performance comparison of a build with its parent.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct PerfReport {
     /// The app.
     pub app: String,
-    /// When it was told.
+    /// When the report was submitted.
     pub at: String,
-    /// The commit and the build that was judged.
+    /// The commit and build under test.
     #[serde(flatten)]
     pub provenance: Provenance,
-    /// What was found.
+    /// The results.
     #[serde(flatten)]
     pub content: PerfContent,
 }
 
-/// What was found by a comparison.
+/// The results of a comparison.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PerfContent {
     /// `pass`, `warn`, `fail`, or `inconclusive`.
     pub verdict: String,
-    /// From how many blocks of runs.
+    /// Number of blocks of runs.
     pub blocks: u32,
-    /// The commit that it was compared with; absent where nobody knows it.
+    /// The baseline commit, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parent_sha: Option<String>,
-    /// Each metric.
+    /// Results per metric.
     pub metrics: Vec<PerfMetric>,
 }
 
-/// What was found of one metric.
+/// The result for one metric.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PerfMetric {
     /// Its name, such as `latency-p95`.
     pub name: String,
-    /// What it is counted in.
+    /// The unit.
     #[serde(default)]
     pub unit: String,
-    /// The median of the build before; absent where there is none.
+    /// The baseline's median, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parent: Option<Number>,
-    /// The median of the one that was judged.
+    /// The candidate's median.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub child: Option<Number>,
-    /// The second over the first.
+    /// The ratio of the candidate to the baseline.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ratio: Option<Number>,
-    /// Where the interval begins in which that lies with 95 %.
+    /// Lower bound of the ratio's 95% confidence interval.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub low: Option<Number>,
-    /// Where it ends.
+    /// Upper bound of that interval.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub high: Option<Number>,
-    /// The ratios from which it warns and fails: below 1 where more is better.
+    /// The ratios at which the metric warns and fails. Below 1 if higher is better.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub limits: Vec<Number>,
-    /// What came of it, as of the whole.
+    /// The verdict for this metric, with the same values as the overall verdict.
     pub verdict: String,
-    /// Why no more can be said.
+    /// Why the result is inconclusive.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
 }
@@ -80,9 +80,9 @@ pub struct PerfMetric {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(example = PerfReportRequest::example())]
 pub struct PerfReportRequest {
-    /// What was found.
+    /// The results.
     pub content: PerfContent,
-    /// The commit and the build that was judged.
+    /// The commit and build under test.
     #[serde(flatten)]
     pub provenance: Provenance,
 }

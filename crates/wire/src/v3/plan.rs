@@ -1,4 +1,4 @@
-//! What a change would do, before it is made.
+//! Dry runs of deploy requests.
 
 use super::{Problem, Violation};
 use schemars::JsonSchema;
@@ -6,73 +6,73 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// Answer of `POST /v3/plan`.
+/// Response of `POST /v3/plan`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Plan {
-    /// Names exactly this change: with it as `plan`, the same body is carried out as it was planned, or refused.
+    /// Identifies this plan. Send it as `plan` with the same body to deploy exactly as planned or fail.
     pub token: String,
-    /// To how many apps something would happen; 0: all is as wanted.
+    /// Number of apps that would change.
     pub changes: u32,
-    /// To which ones, in the order of their turns.
+    /// The apps that would change, in deployment order.
     pub apps: Vec<PlannedApp>,
-    /// Those that were asked for, and are as wanted.
+    /// Requested apps that are already in the desired state.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unchanged: Vec<String>,
-    /// What its deployment would wait for without an end in sight, in sentences; absent: it comes to its end.
+    /// Messages that explain what would block the deployment indefinitely. Absent if it would finish.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waiting: Vec<String>,
-    /// Whether it was followed only so far, and would go on.
+    /// Whether the dry run stopped before the deployment would have finished.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub goes_on: bool,
-    /// Why it would be refused if it were asked for now: somebody holds what it changes. The rest is told as if nobody did.
+    /// The error that a deploy would return now, such as a lock conflict. The rest of the plan ignores it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<Problem>,
-    /// What has no effect in the definitions, or not as it may have been meant.
+    /// Settings that have no effect or may be unintended.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Violation>,
 }
 
-/// What would happen to an app.
+/// The planned change to one app.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PlannedApp {
     /// Its path.
     pub id: String,
-    /// `create`, `update`, `scale`, `remove`; `finish` where it is wanted like this already, and is not like this yet.
+    /// `create`, `update`, `scale`, `remove`, or `finish` (the definition is unchanged but not fully rolled out).
     pub action: String,
-    /// In which step of the deployment its turn comes, from 1.
+    /// The deployment step, starting at 1.
     pub step: u32,
-    /// The version that it has now; absent where it is new.
+    /// The current version. Absent for a new app.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
-    /// What would be otherwise in its definition.
+    /// Changes to the definition.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub diff: Vec<FieldChange>,
     /// How many instances would be launched.
     pub launches: u32,
-    /// How many of them at once, at most.
+    /// Maximum number launched concurrently.
     pub at_once: u32,
-    /// How many of those that run now would end.
+    /// Number of running instances that would stop.
     pub ends: u32,
-    /// How many of those that run now would stay.
+    /// Number of running instances that would remain.
     pub stays: u32,
-    /// Where those that are launched would go: how many to which node.
+    /// Number of new instances per node.
     pub nodes: BTreeMap<String, u32>,
-    /// What may not be meant.
+    /// Settings that may be unintended.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
 }
 
-/// A field of a definition that would be otherwise.
+/// A changed field of a definition.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct FieldChange {
-    /// Where it stands, as `/healthChecks(0)/path`.
+    /// The field's path, such as `/healthChecks(0)/path`.
     pub path: String,
-    /// What is there now; absent: nothing.
+    /// The current value, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<Value>,
-    /// What would be there; absent: nothing.
+    /// The new value, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<Value>,
 }

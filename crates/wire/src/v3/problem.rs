@@ -1,42 +1,42 @@
-//! How `/v3` says no.
+//! Error responses.
 
 use super::Lock;
 use crate::v2::LockingDeployment;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Body of every answer below `/v3` with a status from 400 on: problem details (RFC 9457).
+/// The body of a `/v3` error response: problem details (RFC 9457).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Problem {
-    /// Where the page of its code is.
+    /// The URL of the error code's documentation.
     #[serde(rename = "type")]
     pub kind: String,
-    /// What its code means, in a few words.
+    /// A short description of the error code.
     pub title: String,
     /// The HTTP status.
     pub status: u16,
-    /// What is wrong in this case.
+    /// Details of this occurrence.
     pub detail: String,
-    /// Its code, such as `E0142`: `ekiden explain E0142` prints its page.
+    /// The error code, such as `E0142`. `ekiden explain E0142` prints its documentation.
     pub code: String,
-    /// What may help.
+    /// A suggested fix.
     pub hint: String,
-    /// All that is wrong with the body, each with its place.
+    /// All validation errors in the request body.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub violations: Vec<Violation>,
-    /// The deployments that hold an app.
+    /// The deployments that lock the app.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub deployments: Vec<LockingDeployment>,
-    /// The lock or pin that stands in the way.
+    /// The lock or pin that blocks the change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lock: Option<Lock>,
 }
 
-/// What is wrong at one place of a body.
+/// A validation error for one field.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Violation {
-    /// Where, as `/container/portMappings(0)/hostPort`; `/` for the whole.
+    /// The field's path, such as `/container/portMappings(0)/hostPort`, or `/` for the whole body.
     pub path: String,
-    /// What.
+    /// The error message.
     pub message: String,
 }

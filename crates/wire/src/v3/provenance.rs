@@ -1,47 +1,47 @@
-//! Who asked for a change, and what it was made of.
+//! The requester and source of a change.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Who asked for a change, and what it was made of, as far as they said.
+/// The requester and source of a change, as reported by the client.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Provenance {
-    /// Who asked.
+    /// The requester.
     #[serde(default)]
     pub requested_by: Asker,
-    /// Why.
+    /// The reason for the change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comment: Option<String>,
     /// The commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub git: Option<Commit>,
-    /// The build in a CI.
+    /// The CI build.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ci: Option<Build>,
-    /// The release that it brings, such as `/pay/1.4.0`.
+    /// The release being deployed, such as `/pay/1.4.0`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub release: Option<String>,
-    /// The environment of the app file that it is for, such as `production`.
+    /// The target environment in the app file, such as `production`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub environment: Option<String>,
 }
 
-/// Who asked for something; neither is there for what the control plane does by itself.
+/// The requester of a change. Both fields are absent for automatic changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Asker {
-    /// Who they say they are.
+    /// The user name, which may be self-reported.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// Where they asked from.
+    /// The client's address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,
 }
 
-/// A commit, as far as it is known.
+/// A Git commit.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Commit {
-    /// Its name.
+    /// The commit hash.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sha: Option<String>,
     /// The branch or tag that was built.
@@ -58,16 +58,16 @@ pub struct Commit {
     pub repo: Option<String>,
 }
 
-/// A build in a CI, as far as it is known.
+/// A CI build.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Build {
-    /// Where it is shown.
+    /// The build's URL.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
     /// Its number or name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub build: Option<String>,
-    /// Who made the CI begin.
+    /// The user who triggered the build.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub actor: Option<String>,
 }

@@ -1,40 +1,40 @@
-//! Instances that would be better off on other nodes.
+//! Rebalance plans and requests.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Answer of `GET /v3/rebalance`: which instances would be better off on other nodes.
+/// Response of `GET /v3/rebalance`: the instances that should move to other nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Rebalance {
-    /// So many were told to move before, and are still to go; nothing else is proposed until then.
+    /// Number of moves in progress. No new moves are suggested until they finish.
     pub moving: u32,
-    /// Which had best move, those that gain most first.
+    /// Suggested moves, largest benefit first.
     pub moves: Vec<Relocation>,
-    /// Apps of which instances would be better off elsewhere, and cannot go.
+    /// Apps whose instances should move but cannot.
     pub stays: Vec<Bound>,
 }
 
-/// An instance that would be better off on another node.
+/// A suggested move of one instance.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Relocation {
-    /// Which one, as a task's id.
+    /// The task ID.
     pub instance: String,
     /// Its app or pod.
     pub app: String,
-    /// The node on which it is.
+    /// The current node.
     pub from: String,
-    /// The node on which its successor would start.
+    /// The node on which its replacement would start.
     pub to: String,
-    /// What is better then, in a sentence.
+    /// The benefit of the move.
     pub why: String,
 }
 
-/// An app whose instances stay where they are.
+/// An app whose instances cannot move.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Bound {
-    /// Which app or pod.
+    /// The path of the app or pod.
     pub app: String,
-    /// Why, in a sentence.
+    /// The reason.
     pub why: String,
 }
 
@@ -42,8 +42,8 @@ pub struct Bound {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(example = RebalanceRequest::example())]
 pub struct RebalanceRequest {
-    /// The instances that are to move, as `GET /v3/rebalance` names them. Those that cannot are passed over, and who was told
-    /// before and is not among them stays.
+    /// The instances to move, from `GET /v3/rebalance`. Instances that cannot move are skipped. Earlier moves that are
+    /// not listed are cancelled.
     pub instances: Vec<String>,
 }
 

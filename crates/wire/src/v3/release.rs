@@ -1,57 +1,57 @@
-//! Releases, and how long it takes until customers have them.
+//! Releases and their lead times.
 
 use super::Provenance;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Answer of `GET /v3/releases`.
+/// Response of `GET /v3/releases`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ReleaseList {
-    /// The releases, the newest first, without their contents.
+    /// The releases, newest first, without their contents.
     pub releases: Vec<Release>,
 }
 
-/// What a build made, under a name.
+/// The named output of a build.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Release {
-    /// The group that the app file names as its project.
+    /// The project group from the app file.
     pub project: String,
     /// Its name, such as `1.4.0`.
     pub name: String,
-    /// When it was made.
+    /// The creation time.
     pub at: String,
-    /// When its commit was made.
+    /// The commit time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub committed_at: Option<String>,
     /// The commit and the build.
     #[serde(flatten)]
     pub provenance: Provenance,
-    /// What is in it; absent in lists.
+    /// The contents. Absent in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content: Option<ReleaseContent>,
 }
 
-/// What is in a release.
+/// The contents of a release.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ReleaseContent {
-    /// What has changed since the one before, in Markdown.
+    /// Release notes in Markdown.
     #[serde(default)]
     pub notes: String,
-    /// The app file, as it was.
+    /// The app file at the time of the release.
     pub file: String,
-    /// The image of each app, by its name in the file: with its digest, where that is known.
+    /// The image of each app, by its name in the file, with the digest if known.
     pub images: BTreeMap<String, String>,
 }
 
-/// Body of `PUT /v3/releases/{id}`, whose last part is the release's name.
+/// Body of `PUT /v3/releases/{id}`. The last path segment is the release name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ReleaseRequest {
-    /// What is in it.
+    /// The contents.
     pub content: ReleaseContent,
-    /// When its commit was made.
+    /// The commit time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub committed_at: Option<String>,
     /// The commit, as in `POST /v3/deploy`.
@@ -62,61 +62,61 @@ pub struct ReleaseRequest {
     pub ci: Option<super::Build>,
 }
 
-/// Answer of `GET /v3/flow`: how long changes take until customers have them.
+/// Response of `GET /v3/flow`: deployment frequency and release lead times.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Flow {
-    /// So many days are looked at; fewer where less is remembered.
+    /// The reporting period in days. The retained history may be shorter.
     pub days: u32,
-    /// Which deployments count: those to this environment; absent: all.
+    /// The environment filter. Absent means all environments.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
-    /// How many deployments ended.
+    /// Number of finished deployments.
     pub deployments: u32,
-    /// How many of them a day.
+    /// Finished deployments per day.
     pub deployments_per_day: crate::v2::Number,
-    /// How many of them failed, or were rolled back.
+    /// Number of failed or rolled-back deployments.
     pub failed: u32,
-    /// From the end of one that failed to the next one of the same app that did not: the median, seconds.
+    /// Median time from a failed deployment to the app's next successful one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restored_seconds: Option<u64>,
-    /// From the commit, or the making of a release, to its last instance in place: the median, seconds.
+    /// Median lead time, from the commit (or the release's creation) until the rollout is complete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub median_seconds: Option<u64>,
-    /// The same of the slowest tenth.
+    /// The 90th percentile of the lead time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub p90_seconds: Option<u64>,
-    /// Each release that has arrived, the newest first.
+    /// The deployed releases, newest first.
     pub releases: Vec<ReleaseFlow>,
 }
 
-/// How a release came to an environment.
+/// The timeline of a release's rollout to an environment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ReleaseFlow {
-    /// Its project and its name: `/pay/1.4.0`.
+    /// The project and release name, such as `/pay/1.4.0`.
     pub release: String,
     /// The environment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
-    /// The deployment that brought it.
+    /// The deployment that rolled it out.
     pub deployment: String,
-    /// When it had arrived.
+    /// When the rollout finished.
     pub at: String,
-    /// How long it took in all.
+    /// The total lead time.
     pub seconds: u64,
-    /// Where that time went, in order.
+    /// The stages, in order.
     pub stages: Vec<Stage>,
     /// The stage that took longest.
     pub slowest: String,
 }
 
-/// A part of the way.
+/// One stage of the lead time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Stage {
-    /// `build`: from the commit to the release. `tests`: until somebody wanted it here. `lock`: behind what others held. `place`:
-    /// until nodes were found. `start`: images and containers. `health`: until instances were healthy and ready. `rest`: one
-    /// after the other, and what they depend on.
+    /// `build` (commit to release), `tests` (until the deploy request), `lock` (waiting for locks), `place` (finding
+    /// nodes), `start` (pulling images and starting containers), `health` (waiting for health and readiness checks) or
+    /// `rest` (rolling through instances and dependencies).
     pub name: String,
     /// How long it took.
     pub seconds: u64,

@@ -1,51 +1,51 @@
-//! Run policies: what apps of a group may ask for, and how much they may take together.
+//! Run policies: the features that a group's apps may use, and their total quota.
 
 use crate::v2::Number;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Answer of `GET /v3/policies`.
+/// Response of `GET /v3/policies`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RunPolicyList {
-    /// The run policies, by path.
+    /// The run policies, sorted by path.
     pub policies: Vec<RunPolicy>,
 }
 
-/// What an admin allows the apps of a group, and of groups in it. What is absent allows everything; those of the groups
-/// around it hold as well.
+/// Restrictions on the apps in a group and its subgroups. An absent field allows everything. The policies of parent
+/// groups also apply.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RunPolicy {
-    /// For which group, app or pod; not in a request.
+    /// The group, app or pod that it applies to. Only in responses.
     #[serde(default)]
     pub path: String,
-    /// The registries that images may come from; `docker.io` for those that name none.
+    /// Allowed image registries. Images without a registry count as `docker.io`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub registries: Option<Vec<String>>,
-    /// Whether each image must be known by its digest: by its name, or because its registry told it.
+    /// Whether every image must have a digest, either in its reference or resolved from the registry.
     #[serde(default)]
     pub digests: bool,
-    /// `host`, `bridge`, and Docker's networks by name.
+    /// Allowed networks: `host`, `bridge`, or Docker network names.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub networks: Option<Vec<String>>,
-    /// Docker's options that reach beyond a container, such as `privileged`, `cap-add` or `cap-add=NET_ADMIN`.
+    /// Allowed Docker options that weaken isolation, such as `privileged`, `cap-add` or `cap-add=NET_ADMIN`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parameters: Option<Vec<String>>,
-    /// Whether apps must name a user, and another one than root.
+    /// Whether apps must specify a non-root user.
     #[serde(default)]
     pub no_root: bool,
-    /// Directories of nodes below which volumes may lie.
+    /// Host directories under which volumes are allowed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host_volumes: Option<Vec<String>>,
-    /// How much all apps may take together.
+    /// Limits on the total resources of all apps.
     #[serde(default)]
     pub quota: Quota,
-    /// How much they take, of all that there is a quota of or might be; not in a request.
+    /// Current usage of each resource, whether or not it has a quota. Only in responses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub used: Option<Quota>,
 }
 
-/// Amounts, as apps are defined: while they are updated there may be more for a while.
+/// Resource totals by app definition. Actual usage may be higher during a rolling update.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Quota {
     /// Instances.
@@ -60,7 +60,7 @@ pub struct Quota {
     /// Disk, MiB.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk: Option<Number>,
-    /// Environments of each person there; how many there are in all is not told.
+    /// Maximum environments per user. Not reported in usage.
     #[serde(default, rename = "environmentsEach", skip_serializing_if = "Option::is_none")]
     pub environments_each: Option<u64>,
 }

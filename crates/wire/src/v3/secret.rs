@@ -1,67 +1,66 @@
-//! Secrets: what can be told of them. No type here has a value in it that was set.
+//! Secret metadata. Responses never contain a secret's value.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Answer of `GET /v3/secrets`.
+/// Response of `GET /v3/secrets`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SecretList {
-    /// The secrets, by path.
+    /// The secrets, sorted by path.
     pub secrets: Vec<Secret>,
 }
 
-/// A value that apps have and nobody reads.
+/// A secret's metadata. Apps receive the value, but no user can read it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Secret {
-    /// Its path: apps of its group may have it, and of those in it.
+    /// The path. Apps in the same group or its subgroups can use the secret.
     pub path: String,
-    /// The newest value's version: when it was set.
+    /// The latest version: the time at which the value was set.
     pub version: String,
-    /// Who has set it.
+    /// The user who set it.
     pub by: String,
-    /// Those that have it.
+    /// The apps and pods that use it.
     pub users: Vec<SecretUser>,
-    /// The values that are kept, newest first; where one secret is asked for.
+    /// The stored versions, newest first. Absent in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub versions: Option<Vec<SecretVersion>>,
-    /// The deployment that gives the new value to its users; where that was asked for.
+    /// The deployment that rolls out the new value, if `restart` was set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deployment_id: Option<String>,
 }
 
-/// An app or a pod that has a secret.
+/// An app or pod that uses a secret.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SecretUser {
-    /// Which one.
+    /// The path of the app or pod.
     pub app: String,
-    /// The version that it has, where that is not the newest: it gets that when it is deployed or restarted.
+    /// The version in use, if it is not the latest. The next deployment or restart updates it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outdated: Option<String>,
 }
 
-/// One value of a secret.
+/// One version of a secret.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SecretVersion {
     /// When it was set.
     pub version: String,
-    /// By whom.
+    /// The user who set it.
     pub by: String,
 }
 
-/// Body of `PUT /v3/secrets/{id}`. It is only described: what has a value in clear is not printed.
+/// Body of `PUT /v3/secrets/{id}`. Used only for its schema, so that plaintext is never serialized.
 #[derive(JsonSchema)]
 #[schemars(example = serde_json::json!({ "value": "correct horse" }))]
-#[expect(dead_code, reason = "it is read field by field")]
+#[expect(dead_code, reason = "the body is parsed field by field")]
 pub struct SecretRequest {
-    /// The value, where it is a text.
+    /// The value as text.
     #[schemars(default)]
     value: Option<String>,
-    /// The value in base64; instead of `value`.
+    /// The value in Base64, instead of `value`.
     #[schemars(default)]
     base64: Option<String>,
-    /// Whether the apps that have the secret get new instances with the new value; they keep the old one otherwise, until
-    /// they are deployed or restarted.
+    /// Restart the apps that use the secret. Otherwise they keep the old value until their next deployment or restart.
     #[schemars(default)]
     restart: Option<bool>,
 }

@@ -1,36 +1,36 @@
-//! Tokens, and what was done with them.
+//! API tokens and the audit log.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Answer of `GET /v3/tokens`.
+/// Response of `GET /v3/tokens`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TokenList {
-    /// The tokens, by name.
+    /// The tokens, sorted by name.
     pub tokens: Vec<Token>,
 }
 
-/// By what a user is known, and what he may do.
+/// An API token, which identifies a user and grants a role.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Token {
-    /// Whose it is.
+    /// The owner's name.
     pub name: String,
-    /// What he may do: `viewer`, `deployer`, `operator` or `admin`, each also what those before it may.
+    /// `viewer`, `deployer`, `operator` or `admin`. Each role includes the previous ones.
     pub role: String,
-    /// With what: an app, a pod, or a group and everything in it.
+    /// The app, pod or group that the role applies to.
     pub scope: String,
-    /// When it was made.
+    /// The creation time.
     pub since: String,
-    /// By whom.
+    /// The user who created it.
     pub by: String,
-    /// When it ends; absent: when somebody revokes it.
+    /// The expiry time. Absent means no expiry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<String>,
-    /// Whether it is of a login: its owner may have several, and ends them himself.
+    /// Whether it belongs to a single sign-on session. A user can have several and ends them by logging out.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub of_login: bool,
-    /// The token itself: told once, to who has it made.
+    /// The secret token. Returned only once, when it is created.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token: Option<String>,
 }
@@ -39,18 +39,18 @@ pub struct Token {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(example = TokenRequest::example())]
 pub struct TokenRequest {
-    /// Whose it is to be: a person, or a program such as `ci`.
+    /// The owner: a person, or a service such as `ci`.
     pub name: String,
-    /// `viewer`, `deployer`, `operator` or `admin`; `viewer` unless it is said.
+    /// `viewer` (default), `deployer`, `operator` or `admin`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
-    /// An app, a pod or a group; `/`, which is everything, unless it is said.
+    /// An app, pod or group. Default: `/`, the whole cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scope: Option<String>,
-    /// For how long it is good, such as `90d`; until it is revoked unless it is said.
+    /// Lifetime, such as `90d`. Default: no expiry.
     #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
     pub lasts: Option<String>,
-    /// Whether it takes the place of the one that this name has; that is 409 otherwise.
+    /// Replace an existing token with this name, instead of failing with 409.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replace: Option<bool>,
 }
@@ -62,35 +62,36 @@ impl TokenRequest {
     }
 }
 
-/// Answer of `GET /v3/audit`.
+/// Response of `GET /v3/audit`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Audit {
-    /// Who changed something or was not let, the latest last.
+    /// Changes and denied requests, oldest first.
     pub entries: Vec<AuditEntry>,
-    /// What may be missing, and where lines were changed by somebody else.
+    /// Warnings about missing entries or signs of tampering.
     pub problems: Vec<String>,
 }
 
-/// A request that changed something, or was refused because of who sent it.
+/// A request that made a change or was denied.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AuditEntry {
-    /// When it was answered.
+    /// The time of the response.
     pub at: String,
-    /// Who sent it, by his token, or as he called himself where nobody needs one; absent where nobody knows.
+    /// The token's owner, or the self-reported name if authentication is disabled. Absent if unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
-    /// From where.
+    /// The client's address.
     pub address: String,
-    /// `POST`.
+    /// The HTTP method, such as `POST`.
     pub method: String,
-    /// `/v2/apps`.
+    /// The request path, such as `/v2/apps`.
     pub path: String,
-    /// The answer's status: 401 and 403 where it was refused because of who sent it.
+    /// The response status: 401 or 403 for a denied request.
     pub status: u16,
-    /// The member that answered, `host:port`.
+    /// The server that handled it, `host:port`.
     pub member: String,
-    /// So many before it were not written down: strangers', or more than the disk took.
+    /// Number of preceding requests that were not recorded, because they were unauthenticated or the disk could not
+    /// keep up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_out: Option<u64>,
 }

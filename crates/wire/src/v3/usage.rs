@@ -1,106 +1,107 @@
-//! What instances have used.
+//! Resource usage of instances.
 
 use crate::v2::Number;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Answer of `GET /v3/stats`.
+/// Response of `GET /v3/stats`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Usage {
-    /// From one value to the next, seconds.
+    /// Seconds between data points.
     pub step: u64,
-    /// What all instances that were asked for used together.
+    /// Total usage of all matching instances.
     pub total: Vec<Used>,
-    /// Those that run, then those that ended last: at most 50 where values of some time are told.
+    /// Running instances, then the most recently terminated. At most 50 for a time range.
     pub instances: Vec<InstanceUsage>,
-    /// How many more there are; they are in `total`.
+    /// Number of omitted instances. They are included in `total`.
     #[serde(default)]
     pub left_out: u32,
-    /// What is missing.
+    /// Notices about missing data.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notices: Vec<UsageNotice>,
 }
 
-/// What one instance used.
+/// The usage of one instance.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct InstanceUsage {
-    /// Its name, as a task's id.
+    /// The task ID.
     pub instance: String,
     /// Its app or pod.
     pub app: String,
     /// Its node.
     pub node: String,
-    /// Its number among those of its app on the node, as Prometheus knows it; whoever takes its place there gets it.
+    /// Its index among the app's instances on the node, as in Prometheus metrics. Its replacement on that node reuses
+    /// the index.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slot: Option<u32>,
-    /// Cores that it asks for.
+    /// Requested CPU cores.
     pub cpus_asked: Number,
-    /// Memory that it may have; absent where that is as much as there is, or is not known.
+    /// The memory limit. Absent if unlimited or unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory_limit_bytes: Option<u64>,
-    /// When it was found to have ended.
+    /// When its termination was detected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ended_at: Option<String>,
-    /// It ended without being told to.
+    /// Whether it exited unexpectedly.
     pub failed: bool,
-    /// What of it cannot be measured, and why.
+    /// Metrics that cannot be measured, and why.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<String>,
-    /// What was measured, in the order of time; nothing stands for a time at which nothing was.
+    /// Data points in chronological order. Intervals without data are omitted.
     pub values: Vec<Used>,
 }
 
-/// What was used from a moment on until the next one. What is not known is absent.
+/// Usage during one interval. Unknown values are absent.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Used {
-    /// The moment.
+    /// The start of the interval.
     pub time: String,
-    /// Of all together: how many instances were measured.
+    /// In totals: the number of instances sampled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instances: Option<u32>,
-    /// Of all together: how many ended without being told to.
+    /// In totals: the number of instances that exited unexpectedly.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failures: Option<u32>,
-    /// Of all together: cores that they ask for.
+    /// In totals: the requested CPU cores.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cpus_asked: Option<Number>,
-    /// Of all together: memory that they may have.
+    /// In totals: the sum of the memory limits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory_limit_bytes: Option<u64>,
-    /// Cores that were used.
+    /// CPU cores used.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cpus: Option<Number>,
-    /// Part of the time, up to 1, in which something was ready to run and had no core; of all together, the largest.
+    /// Fraction of time, up to 1, that a runnable process waited for a CPU. In totals: the maximum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<Number>,
-    /// The most memory that could not be taken back without harm.
+    /// Peak memory use, excluding reclaimable memory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory_bytes: Option<u64>,
-    /// Processes that the kernel ended for want of memory.
+    /// Processes killed for running out of memory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub oom_kills: Option<u64>,
-    /// What came over the instance's own network.
+    /// Traffic received on the instance's own network.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub received_bytes_per_second: Option<u64>,
-    /// What went over it.
+    /// Traffic sent on the instance's own network.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sent_bytes_per_second: Option<u64>,
-    /// What was read from disks.
+    /// Disk read rate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read_bytes_per_second: Option<u64>,
-    /// What was written to disks.
+    /// Disk write rate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub written_bytes_per_second: Option<u64>,
 }
 
-/// What is said about measurements that are missing.
+/// A notice about missing data.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct UsageNotice {
-    /// For people.
+    /// A readable description.
     pub message: String,
-    /// The node that did not answer, or not to the end.
+    /// The node whose response was missing or incomplete.
     pub node: String,
 }

@@ -1,38 +1,39 @@
-//! Versions of apps, and the way back to one.
+//! App versions and rollbacks.
 
 use super::{Lock, Provenance};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Answer of `GET /v3/apps/{id}/versions`.
+/// Response of `GET /v3/apps/{id}/versions`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct VersionList {
-    /// The versions that are kept, newest first.
+    /// The stored versions, newest first.
     pub versions: Vec<VersionInfo>,
 }
 
-/// A version of an app or pod, and how it came.
+/// A version of an app or pod, with its origin.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct VersionInfo {
-    /// Its name: when it was accepted.
+    /// The version: the time at which it was accepted.
     pub version: String,
-    /// Whether it is the one that is wanted now.
+    /// Whether it is the desired version.
     pub wanted: bool,
-    /// The image; those of a pod's containers, with commas between them.
+    /// The image, or a pod's images separated by commas.
     pub image: String,
-    /// What that stood for when the version was accepted, where a registry said it; of a pod, with commas between them.
+    /// The digest resolved when the version was accepted, if any. A pod's digests are separated by commas.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub digest: String,
-    /// How many instances it asks for.
+    /// Desired number of instances.
     pub instances: u32,
-    /// The deployment that brought it; absent where that is not known.
+    /// The deployment that introduced it, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deployment: Option<String>,
-    /// How that ended for this app: `running`, `succeeded`, `failed`, `superseded`, `rolled-back` or `cancelled`.
+    /// That deployment's outcome for this app: `running`, `succeeded`, `failed`, `superseded`, `rolled-back` or
+    /// `cancelled`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status: Option<String>,
-    /// Who asked for it, and what it was made of.
+    /// The requester, commit and build.
     #[serde(flatten)]
     pub provenance: Provenance,
 }
@@ -40,32 +41,32 @@ pub struct VersionInfo {
 /// Body of `POST /v3/apps/{id}/rollback`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RollbackRequest {
-    /// The version to go back to; absent: the last one before that had another definition and went well.
+    /// The version to restore. Default: the last working version with a different definition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
-    /// Whether the app is pinned there; it is unless this is false.
+    /// Whether to pin the app at that version. Default: true.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pin: Option<bool>,
-    /// Why, for whoever meets the pin.
+    /// The reason, shown to users who are blocked by the pin.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// For how long it is pinned, such as `90m`; absent: until it is unpinned.
+    /// Duration of the pin, such as `90m`. Default: no expiry.
     #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
     pub lasts: Option<String>,
-    /// Where to read more.
+    /// A related URL.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub link: Option<String>,
 }
 
-/// Answer of `POST /v3/apps/{id}/rollback`.
+/// Response of `POST /v3/apps/{id}/rollback`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Rollback {
-    /// The version whose definition the app has again.
+    /// The version whose definition was restored.
     pub to: String,
-    /// The new version that has it.
+    /// The new version with that definition.
     pub version: String,
-    /// The deployment that carries it out.
+    /// The deployment that performs the rollback.
     pub deployment_id: String,
     /// The pin.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -81,8 +82,8 @@ pub struct Rollback {
 /// An app that the rollback of its group restores.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RolledBackApp {
-    /// The app's id.
+    /// The app's path.
     pub id: String,
-    /// The version whose definition the app has again.
+    /// The version whose definition was restored.
     pub to: String,
 }
