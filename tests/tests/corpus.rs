@@ -1,5 +1,5 @@
-//! Bytes that once reached something new, or have shown a bug, are read without one: `tests/corpus`, a folder for each
-//! target of [`tests::fuzz`].
+//! Replays `tests/corpus`, which has one directory for each target of [`tests::fuzz`]. Its inputs once added coverage
+//! or exposed a bug.
 
 use std::panic::catch_unwind;
 use std::path::Path;
@@ -7,22 +7,22 @@ use std::time::Instant;
 use tests::fuzz::TARGETS;
 
 #[test]
-fn all_that_was_found_is_read_without_a_fault() {
+fn corpus_replays_without_panics() {
     let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus");
     let mut faults = Vec::new();
     for target in TARGETS {
         let (begun, mut n) = (Instant::now(), 0);
         let folder = corpus.join(target.name);
         let files = std::fs::read_dir(&folder).unwrap_or_else(|it| panic!("{}: {it}", folder.display()));
-        for file in files.map(|it| it.expect("a file").path()) {
-            let bytes = std::fs::read(&file).expect("it can be read");
+        for file in files.map(|it| it.expect("read directory entry").path()) {
+            let bytes = std::fs::read(&file).expect("read corpus file");
             if catch_unwind(|| (target.read)(&bytes)).is_err() {
                 faults.push(format!("{}: {}", target.name, file.display()));
             }
             n += 1;
         }
-        assert!(n > 0, "there is nothing for target {}", target.name);
+        assert!(n > 0, "the corpus of {} is empty", target.name);
         println!("{}: {n} files in {} ms", target.name, begun.elapsed().as_millis());
     }
-    assert!(faults.is_empty(), "{} files show a fault, with the words above:\n{}", faults.len(), faults.join("\n"));
+    assert!(faults.is_empty(), "{} files cause a panic; see the output above:\n{}", faults.len(), faults.join("\n"));
 }

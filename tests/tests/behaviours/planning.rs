@@ -1,4 +1,4 @@
-//! Deployments of several apps: what is done, in which order, and how it is taken back.
+//! Multi-app deployments: their steps, order and rollback.
 
 mod deployment_plan_test {
     use crate::tree::{after, group, small};
@@ -11,7 +11,7 @@ mod deployment_plan_test {
         spec
     }
 
-    /// The steps as users see them: each with its actions.
+    /// Returns the actions of each step as the API reports them.
     fn printed(world: &World) -> Vec<Vec<String>> {
         let words = |it: &Value| {
             format!(
@@ -24,7 +24,7 @@ mod deployment_plan_test {
         world.get("/v2/deployments")[0]["steps"].as_array().unwrap().iter().map(step).collect()
     }
 
-    /// A world of these apps, each with one instance.
+    /// Returns a cluster that runs these apps, with one instance each.
     fn running(apps: &[&str]) -> World {
         let world = World::new();
         world.put_all(apps.iter().map(|it| small(it, 1)).collect(), false).unwrap();
@@ -74,7 +74,7 @@ mod deployment_plan_test {
         let applied =
             world.put_group(group("/", vec![changed(small("/app", 1)), scaled, small("/app3", 1), new])).unwrap();
         let expected = [vec!["Stop /app4"], vec!["Start /app5"], vec!["Restart /app", "Scale /app2", "Scale /app5"]];
-        assert_eq!(printed(&world), expected, "/app3 is as it was");
+        assert_eq!(printed(&world), expected, "/app3 is unchanged");
         assert!(applied.deployment.is_some());
     }
 
@@ -98,7 +98,7 @@ mod deployment_plan_test {
         world.run_group(group("/test", apps("x 1")));
         world.put_group(group("/test", apps("x 2"))).unwrap();
         assert_eq!(printed(&world), [["Restart /test/mongo"], ["Restart /test/service"]]);
-        assert_eq!(world.picture("/test/service"), "1 new running", "it waits for its turn");
+        assert_eq!(world.picture("/test/service"), "1 new running", "it waits for its step");
         world.settle();
         assert!(!world.is_deploying());
     }
@@ -206,13 +206,13 @@ mod deployment_plan_test {
         assert!(!world.is_deploying());
     }
 
-    // The action is called a restart, which with no instance is the same.
+    // The action is reported as a restart, which is equivalent with zero instances.
     #[test]
     fn deployment_plan_treats_app_conf_update_and_scale_down_to_0_instances_as_scale_only_change() {
         let world = World::new();
         world.run(with(crate::world::plain("/app", 2), json!({ "labels": { "x": "y" } })));
         let id = world.change("PUT /v2/apps/app", json!({ "cmd": "x y", "instances": 0 }));
-        assert_eq!(world.picture("/app"), "2 old stopping", "all at once, and nothing is launched");
+        assert_eq!(world.picture("/app"), "2 old stopping", "all stop together and none is launched");
         world.settle();
         assert_eq!(world.outcome(&id), Some(cluster::Outcome::Succeeded));
     }
@@ -241,7 +241,7 @@ mod deployment_plan_revert_test {
         world.roll_back(&added);
         let mut expected = before;
         expected.push("/other/later".to_owned());
-        assert_eq!(world.apps(), expected, "what others did stays");
+        assert_eq!(world.apps(), expected, "unrelated changes are kept");
         assert!(!world.has_group("/newgroup"));
     }
 
@@ -258,7 +258,7 @@ mod deployment_plan_revert_test {
     fn revert_removing_a_group_without_apps() {
         let world = running();
         world.run_group(group_after(group("/empty", vec![]), &["/other"]));
-        // An app that goes too keeps the deployment under way, so that there is something to revert.
+        // Removing an app too keeps the deployment in progress, so that it can be rolled back.
         world.run_group(group("/g/empty", vec![]));
         let removed = world.remove_group("/g", false).unwrap();
         assert!(!world.has_group("/g/empty"));
@@ -316,7 +316,7 @@ mod deployment_actor_test {
         world.settle();
         assert_eq!(world.outcome(&applied.deployment.unwrap().to_string()), Some(Outcome::Succeeded));
         let told = events.until("deployment_success");
-        assert_eq!(told.len(), 5, "one for each app, and the end: {told:?}");
+        assert_eq!(told.len(), 5, "one event per app, plus the final one: {told:?}");
         let n = ["/g/app1", "/g/app2", "/g/app3", "/g/app4"].map(|it| world.wanted(it).len());
         assert_eq!(n, [1, 2, 1, 0]);
     }
@@ -337,7 +337,7 @@ mod deployment_actor_test {
         let world = World::new();
         world.run_spec(small("/a", 0));
         let applied = world.command(Command::RestartApp { app: id("/a"), force: false }).unwrap();
-        assert_eq!(world.outcome(&applied.deployment.unwrap().to_string()), Some(Outcome::Succeeded), "at once");
+        assert_eq!(world.outcome(&applied.deployment.unwrap().to_string()), Some(Outcome::Succeeded), "it succeeds immediately");
         assert!(world.wanted("/a").is_empty());
     }
 
@@ -390,7 +390,7 @@ mod deployment_manager_actor_test {
         let answer = world.ask("PUT /v2/apps/a", serde_json::json!({ "instances": 2 }));
         assert_eq!((answer.status, &answer.json["deployments"][0]["id"]), (409, &first.to_string().into()));
         assert!(answer.json["message"].as_str().unwrap().starts_with("App is locked by one or more deployments."));
-        assert_eq!(world.outcome(&first.to_string()), None, "it goes on");
+        assert_eq!(world.outcome(&first.to_string()), None, "the first deployment continues");
     }
 
     #[test]
@@ -424,7 +424,7 @@ mod deployment_manager_actor_test {
         let first = world.put(small("/a", 1)).unwrap();
         world.command(Command::Cancel { deployment: first }).unwrap();
         assert_eq!((world.outcome(&first.to_string()), world.is_deploying()), (Some(Outcome::Cancelled), false));
-        assert!(world.state().live_app(&id("/a")).unwrap().deployment.is_none(), "nothing is locked any more");
+        assert!(world.state().live_app(&id("/a")).unwrap().deployment.is_none(), "the app is no longer locked");
         world.put(small("/a", 2)).unwrap();
     }
 }

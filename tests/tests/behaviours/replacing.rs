@@ -1,11 +1,11 @@
-//! How an update replaces the instances of an app: what goes and what comes at each moment, and when it is done.
+//! Rolling updates: which instances start and stop at each step, and when the update finishes.
 
 mod restart_strategy_test {
     use crate::world::{World, plain, resident, spec};
     use cluster::UpgradeStrategy;
 
-    /// What an update does first that has so many old instances running and wants so many new ones, under this
-    /// minimum health and over-capacity in percent.
+    /// Returns the first step of an update from `running` old instances to `wanted` new ones. `limits` is the minimum
+    /// health and maximum over-capacity, in percent.
     fn first(limits: (u32, u32), running: u32, wanted: u32, keeps_data: bool) -> String {
         let world = World::new();
         let of = |n: u32, cmd: &str| {
@@ -60,7 +60,7 @@ mod restart_strategy_test {
 
     #[test]
     fn strategy_for_normal_app_with_1_instance() {
-        assert_eq!(first((100, 0), 1, 1, false), "1 new staging, 1 old running", "one more than wanted for a while");
+        assert_eq!(first((100, 0), 1, 1, false), "1 new staging, 1 old running", "one extra instance is allowed temporarily");
     }
 
     #[test]
@@ -98,7 +98,7 @@ mod task_replace_actor_test {
         json!({ "upgradeStrategy": { "minimumHealthCapacity": min, "maximumOverCapacity": over } })
     }
 
-    /// How an update from so many to so many instances goes, round by round: in each all agents obey once.
+    /// Returns the instance summary after each round of agent reports, for an update from `from` to `to` instances.
     fn rounds(min: f64, over: f64, from: u32, to: u32) -> Vec<String> {
         let world = World::new();
         world.run(with(app("/a", from), strategy(min, over)));
@@ -112,7 +112,7 @@ mod task_replace_actor_test {
         pictures
     }
 
-    /// An app in the middle of an update whose new instances run but have no health yet.
+    /// Returns an app in mid-update, whose new instances run but have no health result yet.
     fn half_way() -> (World, String) {
         let world = World::new();
         world.run(app("/a", 2));
@@ -236,7 +236,7 @@ mod task_replace_actor_test {
         assert_eq!((world.outcome(&id), world.picture("/a").as_str()), (Some(Outcome::Succeeded), "2 new healthy"));
     }
 
-    /// An update whose old instances are gone already, and whose new one has this health and is not ready.
+    /// Returns an update whose old instances are gone and whose new instance has this health but is not ready.
     fn replaced_but_not_ready(health: Health) -> (World, String, cluster::InstanceId) {
         let world = World::new();
         let definition = if health == Health::Unknown { plain("/a", 1) } else { app("/a", 1) };
@@ -307,7 +307,7 @@ mod readiness_behavior_test {
     use crate::world::{World, app, asking_readiness, plain, spec};
     use cluster::{AppSpec, Health};
 
-    /// Whether the deployment of this app is over after its instance ran, became healthy, and became ready.
+    /// Returns whether the deployment has finished after its instance starts, becomes healthy and becomes ready.
     fn over_after(spec: AppSpec) -> [bool; 3] {
         let world = World::new();
         world.put(spec).unwrap();
@@ -348,7 +348,7 @@ mod readiness_behavior_test {
         world.ready(first, Health::Unknown);
         world.crash(first);
         world.ready(second, Health::Unknown);
-        assert!(world.is_deploying(), "the one that was ready is gone");
+        assert!(world.is_deploying(), "the ready instance has crashed");
         world.pass(2);
         world.obey(Health::Unknown);
         world.ready(*world.wanted("/a").last().unwrap(), Health::Unknown);

@@ -1,11 +1,11 @@
-//! Instances: health, readiness, kills, lost nodes, volumes, failover.
+//! Instance health, readiness, kills, node loss, volumes and failover.
 
 mod graceful_task_kill_integration_test {
     use crate::world::{World, plain, with};
     use cluster::Health;
     use serde_json::{Value, json};
 
-    /// How long the agent waits from the polite to the hard signal when an app of this definition is killed.
+    /// Kills an instance of this app and returns its grace period between SIGTERM and SIGKILL.
     fn grace_ms(app: Value) -> u64 {
         let world = World::new();
         world.run(app);
@@ -40,7 +40,7 @@ mod health_check_integration_test {
     use model::protocol::Seen;
     use serde_json::json;
 
-    /// An instance whose check fails so often that it is too often is killed and replaced.
+    /// Asserts that an instance is killed and replaced after too many consecutive check failures.
     fn is_killed_with(protocol: &str) {
         let world = World::new();
         let check = json!({
@@ -171,7 +171,7 @@ mod readiness_check_integration_test {
         world.put(spec).unwrap();
         world.obey(Health::Healthy);
         world.pass(100);
-        assert_eq!(world.picture("/a"), "1 new healthy, 1 old healthy", "the old one stays till the new one is ready");
+        assert_eq!(world.picture("/a"), "1 new healthy, 1 old healthy", "the old instance stays until the new one is ready");
         world.ready(world.wanted("/a")[1], Health::Healthy);
         assert_eq!(world.picture("/a"), "1 new healthy, 1 old stopping");
     }
@@ -182,7 +182,7 @@ mod resident_task_integration_test {
     use crate::world::{World, id, plain, spec};
     use cluster::{Command, Constraint, Health, InstanceId, Operator, Rejected};
 
-    /// Two nodes, and a resident app of so many instances.
+    /// Returns a two-node cluster with a resident app of `n` instances.
     fn running(n: u32) -> World {
         let world = World::new();
         world.run_spec(resident(spec(&plain("/a", n))));
@@ -201,7 +201,7 @@ mod resident_task_integration_test {
         let reservation = world.state().reservation(instance.reservation.unwrap()).unwrap().clone();
         assert_eq!((reservation.holder, &reservation.node), (Some(instance.id), &instance.node));
         let assigned = world.state().assignment(&instance);
-        assert_eq!(assigned.reservation, Some(reservation.id), "the agent is told which volumes it gets");
+        assert_eq!(assigned.reservation, Some(reservation.id), "the assignment names the reservation");
     }
 
     #[test]
@@ -221,7 +221,7 @@ mod resident_task_integration_test {
         let before = world.instances("/a")[0].clone();
         let mut spec = resident(spec(&plain("/a", 0)));
         world.run_spec(spec.clone());
-        assert!(world.wanted("/a").is_empty() && reservations(&world).len() == 1, "suspended, the data is kept");
+        assert!(world.wanted("/a").is_empty() && reservations(&world).len() == 1, "a suspended app keeps its data");
         spec.instances = 1;
         world.run_spec(spec);
         let after = world.instances("/a")[0].clone();
@@ -244,10 +244,10 @@ mod resident_task_integration_test {
     fn resident_task_is_launched_completely_on_reserved_resources() {
         let world = running(1);
         let node = world.state().node(&world.instances("/a")[0].node).unwrap().clone();
-        assert_eq!(node.used.disk_bytes, 10 << 20, "the volume is booked on the node's disk");
+        assert_eq!(node.used.disk_bytes, 10 << 20, "the volume counts against the node's disk");
         world.crash(world.wanted("/a")[0]);
         let held = world.state().node(node.id()).unwrap().used;
-        assert_eq!((held.disk_bytes, held.cpu_milli), (10 << 20, 0), "also while nobody holds it");
+        assert_eq!((held.disk_bytes, held.cpu_milli), (10 << 20, 0), "the volume stays reserved without an instance");
     }
 
     #[test]
@@ -264,7 +264,7 @@ mod resident_task_integration_test {
     fn scale_down() {
         let world = running(4);
         world.run_spec(resident(spec(&plain("/a", 2))));
-        assert_eq!((world.wanted("/a").len(), reservations(&world).len()), (2, 4), "the data of the others is kept");
+        assert_eq!((world.wanted("/a").len(), reservations(&world).len()), (2, 4), "the other volumes are kept");
     }
 
     #[test]
@@ -272,7 +272,7 @@ mod resident_task_integration_test {
         let world = running(2);
         let before = world.instances("/a");
         world.command(Command::RestartApp { app: id("/a"), force: false }).unwrap();
-        assert_eq!(world.picture("/a"), "1 old running, 1 old stopping", "never more than wanted");
+        assert_eq!(world.picture("/a"), "1 old running, 1 old stopping", "never more instances than desired");
         world.settle();
         let after = world.instances("/a");
         assert!(after.iter().all(|it| before.iter().all(|old| old.id != it.id)));
@@ -281,7 +281,7 @@ mod resident_task_integration_test {
             places.sort();
             places
         };
-        assert_eq!(sorted(&after), sorted(&before), "each comes back to its place");
+        assert_eq!(sorted(&after), sorted(&before), "each instance returns to its volume");
     }
 
     #[test]
@@ -293,7 +293,7 @@ mod resident_task_integration_test {
         world.run_spec(other.clone());
         assert_eq!((world.instances("/a")[0].reservation, world.picture("/a").as_str()), (before, "1 new running"));
         other.run.volumes.clear();
-        assert!(matches!(world.put(other), Err(Rejected::Resident { .. })), "volumes that hold data stay");
+        assert!(matches!(world.put(other), Err(Rejected::Resident { .. })), "persistent volumes cannot be removed");
         world.obey(Health::Healthy);
     }
 }
@@ -367,8 +367,8 @@ mod task_killing_integration_test {
         assert!(told.contains(&(json!("TASK_KILLING"), json!(task))), "{told:?}");
     }
 
-    /// Better: every instance has an id of its own, so that no two containers are ever called alike; Marathon counts
-    /// incarnations of one instance.
+    /// Better: Every instance gets a new id, so no two containers ever share a name. Marathon reuses the instance id
+    /// and counts incarnations.
     #[test]
     fn killing_an_ephemeral_task_without_wipe_or_scale_causes_a_new_task_to_be_restarted_with_a_higher_incarnation_count()
      {
@@ -399,7 +399,7 @@ mod task_unreachable_integration_test {
     use cluster::{Command, NodeId};
     use serde_json::json;
 
-    /// One instance of an app with this strategy on `n1`; returns its node's name too.
+    /// Runs one instance of an app with this strategy. Returns the cluster and the instance's node.
     fn running(strategy: &serde_json::Value) -> (World, String) {
         let world = World::new();
         world.run(with(plain("/a", 1), json!({ "unreachableStrategy": strategy })));
@@ -421,7 +421,7 @@ mod task_unreachable_integration_test {
         assert!(after.len() == 1 && after[0].node != NodeId::new(&node) && after[0].is_running(), "{after:?}");
         world.add_node(&node, &[]);
         world.settle();
-        assert_eq!(world.tasks("/a").len(), 1, "the one that came back is surplus");
+        assert_eq!(world.tasks("/a").len(), 1, "the returning instance is surplus");
     }
 
     #[test]
@@ -444,10 +444,10 @@ mod task_unreachable_integration_test {
         let id = world.done("PUT /v2/apps/a", json!({ "instances": 1 }));
         assert_eq!(world.outcome(&id), Some(cluster::Outcome::Succeeded));
         let left = world.instances("/a");
-        assert!(left.len() == 1 && left[0].node == NodeId::new("n2"), "the unreachable one goes first");
+        assert!(left.len() == 1 && left[0].node == NodeId::new("n2"), "the unreachable instance is stopped first");
     }
 
-    /// Kills the only instance with all that it kept; its successor starts afresh.
+    /// Kills and wipes the only instance. Returns the number of reservations and the reserved MiB after it is replaced.
     fn wipe(resident_app: bool) -> (usize, usize) {
         let world = World::new();
         let plain = spec(&plain("/a", 1));
@@ -458,7 +458,7 @@ mod task_unreachable_integration_test {
         world.settle();
         let after = world.instances("/a")[0].clone();
         assert_ne!(after.id, before.id);
-        assert!(after.reservation.is_none_or(|it| Some(it) != before.reservation), "not to the old data");
+        assert!(after.reservation.is_none_or(|it| Some(it) != before.reservation), "the replacement must not get the old volume");
         let state = world.state();
         let volumes: u64 = state.nodes().map(|it| it.used.disk_bytes).sum();
         (state.reservations().count(), (volumes >> 20) as usize)
@@ -487,7 +487,7 @@ mod agent_gone_by_operator_integration_test {
         let before = world.instances("/a")[0].clone();
         world.lose(before.node.as_str());
         world.pass(100_000);
-        assert_eq!(world.wanted("/a"), [before.id], "the data is there: it is waited for");
+        assert_eq!(world.wanted("/a"), [before.id], "the instance waits for the node with its data");
         assert_eq!(world.ask(&format!("DELETE /v3/nodes/{}", before.node), Value::Null).status, 204);
         world.plan();
         world.settle();

@@ -1,4 +1,4 @@
-//! How many instances there are: what is launched, and which are stopped.
+//! Scaling: how many instances are launched, and which are stopped.
 
 mod scaling_proposition_test {
     use crate::world::{World, app, id, plain, spec, with};
@@ -6,7 +6,7 @@ mod scaling_proposition_test {
     use cluster::{Command, Expect, Health, InstanceId, KillSelection, Principal, StopReason};
     use serde_json::json;
 
-    /// What is decided at the moment when an app is wanted with so many instances, before any of it is done.
+    /// Scales the app to `n` and returns the scheduler's decision without executing it.
     fn proposed(world: &World, n: u32) -> Decision {
         let there = world.state().live_app(&id("/a")).map(|it| it.current.spec.clone());
         let mut spec = there.unwrap_or_else(|| spec(&plain("/a", n)));
@@ -49,7 +49,7 @@ mod scaling_proposition_test {
         assert_eq!(world.get("/v2/queue")["queue"], json!([]));
     }
 
-    /// Better: a negative number of instances is refused, not taken for none.
+    /// Better: A negative instance count is rejected instead of treated as zero.
     #[test]
     fn given_no_tasks_and_negative_scaleto_lead_to_scalingproposition_none() {
         let world = World::new();
@@ -86,7 +86,7 @@ mod scaling_proposition_test {
         assert_eq!(proposed(&running(3), 0).launch, 0);
     }
 
-    /// The instances that a kill of unknown ones beside the oldest takes.
+    /// Kills the oldest instance together with unknown ids, and returns the instances killed.
     fn killed_beside_unknown(world: &World) -> Vec<InstanceId> {
         let unknown = InstanceId::derive(cluster::ClusterId(7), 7, 7);
         let instances = vec![unknown, world.wanted("/a")[0], unknown];
@@ -109,7 +109,7 @@ mod scaling_proposition_test {
     fn given_invalid_tasks_determine_tasks_to_start() {
         let world = running(3);
         killed_beside_unknown(&world);
-        assert_eq!(proposed(&world, 3).launch, 1, "one for the one that was there");
+        assert_eq!(proposed(&world, 3).launch, 1, "only the existing instance is replaced");
     }
 
     #[test]
@@ -124,10 +124,10 @@ mod scaling_proposition_test {
     fn given_already_killed_tasks_determine_no_tasks_to_start() {
         let world = running(3);
         killed_beside_unknown(&world);
-        assert_eq!(proposed(&world, 2).launch, 0, "the others are as many as wanted");
+        assert_eq!(proposed(&world, 2).launch, 0, "the remaining instances are enough");
     }
 
-    /// Two racks with two of four instances each, of which one is killed; the rest is scaled to two.
+    /// Runs two instances in each of two racks, kills one and scales to two.
     fn sentenced_constrained_and_scaled() -> (Decision, InstanceId, Vec<InstanceId>) {
         let world = World::bare();
         world.add_node("n1", &[("rack", "1")]);
@@ -153,7 +153,6 @@ mod scaling_proposition_test {
         assert_eq!(sentenced_constrained_and_scaled().0.launch, 0);
     }
 
-    /// Kinds of instances of one app.
     #[derive(Clone, Copy, PartialEq)]
     enum Kind {
         Unreachable,
@@ -162,8 +161,7 @@ mod scaling_proposition_test {
         Healthy,
     }
 
-    /// The order in which instances of these kinds go, as positions among them; each was launched after the one
-    /// before.
+    /// Launches instances of these kinds in order, and returns their indexes in the order that they are stopped.
     fn order(kinds: &[Kind]) -> Vec<usize> {
         let world = World::bare();
         let fields = json!({
@@ -233,7 +231,7 @@ mod kill_selection_test {
     use crate::world::{World, plain, with};
     use serde_json::json;
 
-    /// Which of three instances stays, oldest first.
+    /// Returns which of three instances survives scaling to one, where 0 is the oldest.
     fn stays(selection: &str) -> usize {
         let world = World::new();
         world.run(with(plain("/a", 1), json!({ "killSelection": selection })));
@@ -260,7 +258,7 @@ mod task_start_actor_test {
     use cluster::{EndKind, Health, Outcome};
     use serde_json::{Value, json};
 
-    /// Starts an app and follows it to the end of its deployment.
+    /// Starts an app and asserts that its deployment succeeds.
     fn starts(app: Value, health: Health) {
         let world = World::new();
         let n = app["instances"].as_u64().unwrap() as usize;
@@ -298,7 +296,7 @@ mod task_start_actor_test {
             ("2 new staging", &json!(1))
         );
         world.add_node("n3", &[]);
-        assert_eq!(world.picture("/a"), "3 new staging", "the one that waited, and no other");
+        assert_eq!(world.picture("/a"), "3 new staging", "only the waiting instance is added");
         world.settle();
         assert_eq!(world.outcome(&id), Some(Outcome::Succeeded));
     }
@@ -339,7 +337,7 @@ mod task_start_actor_test {
         let killed = world.wanted("/a")[0];
         world.change("DELETE /v2/apps/a/tasks", Value::Null);
         world.end(killed, EndKind::Failed);
-        assert!(world.app("/a").get("lastTaskFailure").is_none(), "it ended because it was told to");
+        assert!(world.app("/a").get("lastTaskFailure").is_none(), "a requested stop is not a failure");
         world.settle();
         assert!(world.wanted("/a").len() == 1 && world.wanted("/a")[0] != killed);
         assert_eq!(world.outcome(&id), Some(Outcome::Succeeded));
@@ -353,7 +351,7 @@ mod task_start_actor_test {
         world.crash(failed.id);
         world.pass(2);
         world.settle();
-        assert_eq!(world.instances("/a")[0].reservation, failed.reservation, "its place was kept");
+        assert_eq!(world.instances("/a")[0].reservation, failed.reservation, "the reservation was kept");
         assert_eq!(world.outcome(&id), Some(Outcome::Succeeded));
     }
 }

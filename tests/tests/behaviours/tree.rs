@@ -1,4 +1,4 @@
-//! Groups and apps as the behaviours of groups and of their deployments put them, in a word each.
+//! Builders of apps and groups for the group and deployment tests.
 
 use crate::world::{World, plain, spec};
 use cluster::{AppSpec, Applied, Command, Expect, GroupUpdate, PathId, Rejected};
@@ -8,7 +8,7 @@ pub(crate) fn small(path: &str, instances: u32) -> AppSpec {
     spec(&plain(path, instances))
 }
 
-/// The same app, after those of these paths.
+/// Sets an app's dependencies.
 pub(crate) fn after(mut spec: AppSpec, dependencies: &[&str]) -> AppSpec {
     spec.policy.dependencies = dependencies.iter().map(|it| path(it)).collect();
     spec
@@ -18,17 +18,17 @@ pub(crate) fn path(text: &str) -> PathId {
     PathId::parse(text).unwrap()
 }
 
-/// A group with these apps of its own.
+/// A group with these apps.
 pub(crate) fn group(of: &str, apps: Vec<AppSpec>) -> GroupUpdate {
     GroupUpdate { id: path(of), apps: Some(apps), groups: None, dependencies: None }
 }
 
-/// A group that has these groups in it.
+/// A group with these subgroups.
 pub(crate) fn around(of: &str, groups: Vec<GroupUpdate>) -> GroupUpdate {
     GroupUpdate { id: path(of), apps: None, groups: Some(groups), dependencies: None }
 }
 
-/// The same group, after those of these paths.
+/// Sets a group's dependencies.
 pub(crate) fn group_after(mut update: GroupUpdate, dependencies: &[&str]) -> GroupUpdate {
     update.dependencies = Some(dependencies.iter().map(|it| path(it)).collect());
     update
@@ -39,7 +39,7 @@ impl World {
         self.command(Command::PutGroup { update, absent: false, force: false })
     }
 
-    /// Puts a group and lets it come up.
+    /// Puts a group and waits for its deployment.
     pub(crate) fn run_group(&self, update: GroupUpdate) {
         self.put_group(update).unwrap();
         self.settle();

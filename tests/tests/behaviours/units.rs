@@ -1,4 +1,4 @@
-//! Names, times, versions and ports.
+//! Ids, timestamps, versions and ports.
 
 mod path_id_test {
     use crate::world::{World, plain, with};
@@ -33,7 +33,7 @@ mod path_id_test {
 
     #[test]
     fn relative_be_written_and_parsed_from_string() {
-        assert_eq!(AppId::parse("a/b/c/d").unwrap().as_str(), "/a/b/c/d", "from the root");
+        assert_eq!(AppId::parse("a/b/c/d").unwrap().as_str(), "/a/b/c/d", "resolved from the root");
         assert_eq!(inside("/x", "a/b"), "/x/a/b");
     }
 
@@ -62,7 +62,7 @@ mod path_id_test {
         assert_eq!((inside("/a/b", "c"), inside("/", "c")), ("/a/b/c".to_owned(), "/c".to_owned()));
     }
 
-    /// Better: an app has one name that is resolved, in Consul, and it is never longer than a name may be.
+    /// Better: An app has one DNS name, in Consul, and it never exceeds the DNS label length limit.
     #[test]
     fn convert_to_a_hostname() {
         let world = World::new();
@@ -91,7 +91,7 @@ mod path_id_test {
     #[test]
     fn handles_root_paths() {
         assert!(path("/").is_root() && !path("/a").is_root());
-        assert_eq!(AppId::parse("/"), Err(IdError::Empty), "no app");
+        assert_eq!(AppId::parse("/"), Err(IdError::Empty), "the root is not an app id");
     }
 
     #[test]
@@ -167,7 +167,7 @@ mod version_info_test {
     use crate::world::{World, plain};
     use serde_json::{Value, json};
 
-    /// An app's version, and when it was last scaled and last configured: before and after a change.
+    /// Returns an app's version, last scaling time and last config change time, before and after a change.
     fn around(line: &str, change: Value) -> [[String; 3]; 2] {
         let world = World::new();
         world.run(plain("/a", 1));
@@ -221,7 +221,7 @@ mod timestamp_test {
             "2024-02-29T12:00:00.000Z",
         ];
         let times = texts.map(|it| parse(it).unwrap());
-        assert!(times.is_sorted() && texts.is_sorted(), "as texts and as times");
+        assert!(times.is_sorted() && texts.is_sorted(), "sorted both as strings and as times");
         assert_eq!(times.map(print), texts);
     }
 
@@ -259,7 +259,7 @@ mod app_definition_port_assignments_test {
     use serde_json::json;
     use std::collections::BTreeMap;
 
-    /// For each port of an app, the host port that a running instance has for it.
+    /// Returns the host port that a running instance gets for each of the app's ports.
     fn assigned(spec: AppSpec) -> Vec<Option<u16>> {
         let world = World::new();
         world.run_spec(spec);
@@ -268,7 +268,7 @@ mod app_definition_port_assignments_test {
         (0..spec.run.ports.len()).map(|n| spec.host_port(n, &instance.ports)).collect()
     }
 
-    /// An app on a Docker network of a name, with these host ports.
+    /// An app on a named Docker network, with these host ports.
     fn on_named_network(ports: &[WantedHostPort]) -> AppSpec {
         let mut spec = spec(&plain("/a", 1));
         spec.run.network = Network::Container { name: "prod".to_owned(), labels: BTreeMap::new() };

@@ -1,18 +1,18 @@
-//! Definitions: what is read, what is filled in, and what is refused.
+//! Parsing, defaults and validation of definitions.
 
 use crate::world::{World, plain, with};
 use serde_json::{Value, json};
 
-/// What a definition with these fields is printed as; the rest is that of a small app.
+/// Creates a small app with these fields and returns it as the API serializes it.
 fn read(fields: Value) -> Value {
     World::bare().created(with(plain("/a", 1), fields))
 }
 
-/// What is said of one place of a definition with these fields.
+/// Asserts that an app with these fields is rejected, and returns the errors at the path `place`.
 fn refused(fields: Value, place: &str) -> String {
     let answer = World::bare().refused(with(plain("/a", 1), fields));
     let errors = answer.errors(place);
-    assert!(!errors.is_empty(), "nothing of {place}: {}", answer.text);
+    assert!(!errors.is_empty(), "no error at {place}: {}", answer.text);
     errors
 }
 
@@ -211,7 +211,7 @@ mod app_definition_formats_test {
     #[test]
     fn fromjson_should_fail_when_env_contains_invalid_keys() {
         refused(json!({ "env": { "": "x" } }), "/env/");
-        // What Marathon takes and no process can be given.
+        // Marathon accepts this name, but it is not a valid environment variable.
         refused(json!({ "env": { "A=B": "x" } }), "/env/A=B");
     }
 
@@ -281,12 +281,12 @@ mod app_definition_test {
     use crate::world::{World, plain, with};
     use serde_json::{Value, json};
 
-    /// A health check of an app with these other fields, as printed.
+    /// Returns a health check as serialized, for an app with these other fields.
     fn check(check: &Value, fields: Value) -> Value {
         read(with(fields, json!({ "healthChecks": [check] })))["healthChecks"][0].clone()
     }
 
-    /// What is read is printed so that reading it again gives the same.
+    /// Asserts that resubmitting the serialized app changes nothing.
     fn round_trip(fields: Value) -> Value {
         let world = World::new();
         let first = world.created(with(plain("/a", 1), fields));
@@ -349,7 +349,8 @@ mod app_definition_test {
         assert_eq!(check(&json!({}), json!({ "portDefinitions": [{ "port": 0 }] }))["portIndex"], 0);
     }
 
-    /// Better: a check that needs a port is refused where the app has none; Marathon takes it, and it fails for ever.
+    /// Better: A health check that needs a port is rejected if the app has none. Marathon accepts it, and it then
+    /// always fails.
     #[test]
     fn reading_appdefinition_does_not_add_portindex_to_a_marathon_http_health_check_if_the_app_doesnt_have_ports() {
         let fields = json!({ "portDefinitions": [], "healthChecks": [{}] });
@@ -361,17 +362,19 @@ mod app_definition_test {
         assert_eq!(check(&json!({}), mapped(&json!([{ "containerPort": 1 }])))["portIndex"], 0);
     }
 
-    /// Better: a check that needs a port is refused where the app has none; Marathon takes it, and it fails for ever.
+    /// Better: A health check that needs a port is rejected if the app has none. Marathon accepts it, and it then
+    /// always fails.
     #[test]
     fn reading_appdefinition_does_not_add_portindex_to_a_marathon_http_health_check_if_it_has_no_ports_nor_portmappings()
      {
         let fields = with(mapped(&json!([])), json!({ "healthChecks": [{}] }));
         refused(fields, "/healthChecks(0)/portIndex");
         let fields = with(mapped(&json!([])), json!({ "healthChecks": [{ "port": 8080 }] }));
-        assert!(read(fields)["healthChecks"][0].get("portIndex").is_none(), "one with a number needs none");
+        assert!(read(fields)["healthChecks"][0].get("portIndex").is_none(), "a check with a port number needs no index");
     }
 
-    /// Better: a check that needs a port is refused where the app has none; Marathon takes it, and it fails for ever.
+    /// Better: A health check that needs a port is rejected if the app has none. Marathon accepts it, and it then
+    /// always fails.
     #[test]
     fn reading_appdefinition_does_not_add_portindex_to_a_mesos_http_health_check_if_the_app_doesnt_have_ports() {
         let fields = json!({ "portDefinitions": [], "healthChecks": [{ "protocol": "MESOS_HTTP" }] });
@@ -397,7 +400,7 @@ mod app_definition_test {
         assert_eq!(read(mapped(&json!([])))["container"]["portMappings"], json!([]));
     }
 
-    /// Whether a change of these fields replaces the running instances.
+    /// Returns whether changing these fields replaces the running instances.
     fn upgrades(fields: Value) -> bool {
         let world = World::new();
         world.run(plain("/a", 1));
@@ -406,8 +409,8 @@ mod app_definition_test {
         world.tasks("/a") != before
     }
 
-    /// Better: only what is inside the container replaces running instances; labels, constraints, checks and
-    /// strategies change while they run on.
+    /// Better: Only changes to the container replace running instances. Labels, constraints, checks and strategies are
+    /// updated in place.
     #[test]
     fn isupgrade() {
         for inside in [
@@ -577,7 +580,7 @@ mod resource_role_test {
     #[test]
     fn if_acceptedresourceroles_is_provided_a_non_resident_app_is_valid_only_if_it_contains_valid_role_names() {
         assert_eq!(read(json!({ "acceptedResourceRoles": ["*"] }))["acceptedResourceRoles"], json!(["*"]));
-        // Beside `*` a name says nothing: any node will do.
+        // Without `*`, the role must be a known one.
         refused(json!({ "acceptedResourceRoles": ["badRole"] }), "/acceptedResourceRoles");
     }
 }

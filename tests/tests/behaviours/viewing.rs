@@ -1,4 +1,4 @@
-//! What is read of apps, tasks, deployments and the queue, and what tasks are told to do.
+//! Reading apps, tasks, deployments and the queue, and killing tasks.
 
 mod deployments_resource_test {
     use crate::world::{World, plain};
@@ -47,7 +47,7 @@ mod deployment_formats_test {
 mod info_embed_resolver_test {
     use crate::world::{World, app};
 
-    /// The fields that are printed of an app only where they are asked for, under this query.
+    /// Returns the optional app fields that this query embeds.
     fn embedded(query: &str) -> Vec<&'static str> {
         let world = World::new();
         world.run(app("/a", 1));
@@ -86,7 +86,7 @@ mod label_selector_parsers_test {
     use crate::world::{World, plain, with};
     use serde_json::{Value, json};
 
-    /// The ids of the apps that a selector takes.
+    /// Returns the ids of the apps that match a selector.
     fn taken(selector: &str) -> Vec<String> {
         let world = World::bare();
         for (id, labels) in [
@@ -116,7 +116,7 @@ mod label_selector_parsers_test {
 
     #[test]
     fn a_valid_label_not_equals_query_can_be_parsed() {
-        assert_eq!(taken("foo != one"), ["/foo", "/two"], "the label must be there");
+        assert_eq!(taken("foo != one"), ["/foo", "/two"], "the label must exist");
     }
 
     #[test]
@@ -241,7 +241,7 @@ mod spec_instances_resource_test {
         let world = World::new();
         world.run_spec(crate::world::resident(crate::world::spec(&plain("/a", 2))));
         assert_eq!(world.ask("DELETE /v2/apps/a/tasks?wipe=true", Value::Null).status, 200);
-        assert!(world.state().reservations().all(|it| it.doomed), "their data goes too");
+        assert!(world.state().reservations().all(|it| it.doomed), "their volumes are destroyed too");
     }
 
     #[test]
@@ -267,7 +267,7 @@ mod spec_instances_resource_test {
         world.run_spec(crate::world::resident(crate::world::spec(&plain("/a", 2))));
         let line = format!("DELETE /v2/apps/a/tasks/{}?wipe=true", world.tasks("/a")[0]);
         assert_eq!(world.ask(&line, Value::Null).status, 200);
-        assert_eq!(world.state().reservations().filter(|it| it.doomed).count(), 1, "only its data goes");
+        assert_eq!(world.state().reservations().filter(|it| it.doomed).count(), 1, "only its volume is destroyed");
     }
 
     #[test]
@@ -307,7 +307,7 @@ mod tasks_resource_test {
     use cluster::Outcome;
     use serde_json::{Value, json};
 
-    /// Two apps, and the ids of a task of each.
+    /// Returns a cluster with two apps, and the id of one task of each.
     fn running() -> (World, Value) {
         let world = World::new();
         world.run(plain("/a", 2));
@@ -378,7 +378,7 @@ mod validation_test {
             .refused(with(plain("/a", 1), json!({ "cpus": -1, "upgradeStrategy": { "minimumHealthCapacity": 2 } })));
         assert_eq!(answer.json["message"], "Object is not valid");
         let details = answer.json["details"].as_array().unwrap();
-        assert_eq!(details.len(), 2, "all at once: {details:?}");
+        assert_eq!(details.len(), 2, "all errors are reported together: {details:?}");
         let expected =
             json!({ "path": "/upgradeStrategy/minimumHealthCapacity", "errors": ["must be between 0 and 1"] });
         assert!(details.contains(&expected), "{details:?}");
@@ -483,7 +483,7 @@ mod app_definition_app_info_test {
             (&a["lastTaskFailure"]["taskId"], &a["lastTaskFailure"]["message"]),
             (&json!(task), &json!("exit code 1"))
         );
-        assert!(world.get("/v2/apps/a")["app"]["lastTaskFailure"].is_object(), "one app has it always");
+        assert!(world.get("/v2/apps/a")["app"]["lastTaskFailure"].is_object(), "a single app always includes it");
     }
 }
 

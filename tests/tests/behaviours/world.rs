@@ -1,4 +1,4 @@
-//! The harness: the API over a control plane in memory, whose time and agents are moved by hand.
+//! The test harness: the API on an in-memory control plane whose clock and agents are driven manually.
 
 use api::server::{Limits, serve};
 use api::shared::metrics::HttpMetrics;
@@ -26,14 +26,14 @@ use tokio::runtime::{Builder, Runtime};
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
-/// An API, the control plane behind it, and the thread that both run on.
+/// An API router, its control plane and the runtime that they run on.
 pub(crate) struct World {
     pub(crate) fake: Fake,
     router: Router,
     runtime: Runtime,
 }
 
-/// An answer, read whole.
+/// A fully buffered response.
 pub(crate) struct Answer {
     pub(crate) status: u16,
     pub(crate) headers: HeaderMap,
@@ -42,12 +42,12 @@ pub(crate) struct Answer {
 }
 
 impl Answer {
-    /// A header's text; empty where it is absent.
+    /// Returns a header's value, or an empty string.
     pub(crate) fn header(&self, name: &str) -> &str {
         self.headers.get(name).map_or("", |it| it.to_str().unwrap())
     }
 
-    /// What is said of one place of a refused definition; empty where nothing is.
+    /// Returns the validation errors at `path`, or an empty string.
     pub(crate) fn errors(&self, path: &str) -> String {
         let details = self.json["details"].as_array().cloned().unwrap_or_default();
         let errors = details.iter().filter(|it| it["path"] == path).map(|it| it["errors"].to_string());
@@ -55,14 +55,13 @@ impl Answer {
     }
 }
 
-/// The router of an API over this control plane.
 pub(crate) fn router(fake: &Fake) -> Router {
     let metrics = HttpMetrics::register(&Registry::new()).unwrap();
     Api::new(fake.clone(), Config::default(), metrics, CancellationToken::new()).router()
 }
 
 impl World {
-    /// A cluster of two nodes, `n1` and `n2`, of four cores and 4 GiB each.
+    /// Creates a cluster with nodes `n1` and `n2`, each with four cores and 4 GiB.
     pub(crate) fn new() -> Self {
         let world = Self::bare();
         for name in ["n1", "n2"] {
@@ -71,14 +70,14 @@ impl World {
         world
     }
 
-    /// A cluster without nodes.
+    /// Creates a cluster without nodes.
     pub(crate) fn bare() -> Self {
         let fake = Fake::new();
         let runtime = Builder::new_current_thread().enable_all().build().unwrap();
         Self { router: router(&fake), fake, runtime }
     }
 
-    /// A node comes, or comes back.
+    /// Registers a new or returning node.
     pub(crate) fn add_node(&self, name: &str, attributes: &[(&str, &str)]) {
         let node = NodeDescription {
             id: NodeId::new(name),
@@ -94,7 +93,7 @@ impl World {
         self.plan();
     }
 
-    /// A node's agent is not heard of any more.
+    /// Marks a node lost.
     pub(crate) fn lose(&self, node: &str) {
         self.fake.apply(Principal::Leader, Command::Lose { node: NodeId::new(node) }).unwrap();
         self.plan();
@@ -129,14 +128,14 @@ impl World {
         })
     }
 
-    /// What there is under a path.
+    /// Sends a `GET` that must succeed and returns its JSON.
     pub(crate) fn get(&self, path: &str) -> Value {
         let answer = self.ask(&format!("GET {path}"), Value::Null);
         assert_eq!(answer.status, 200, "{path}: {}", answer.text);
         answer.json
     }
 
-    /// A change that is accepted; the leader plans, agents do nothing yet. Returns the deployment's id.
+    /// Sends a change that must succeed and runs the scheduler, but not the agents. Returns the deployment id.
     pub(crate) fn change(&self, line: &str, body: impl Into<Value>) -> String {
         let answer = self.ask(line, body);
         assert!((200..300).contains(&answer.status), "{line}: {} {}", answer.status, answer.text);
@@ -144,50 +143,49 @@ impl World {
         answer.header("marathon-deployment-id").to_owned()
     }
 
-    /// A change that is accepted and carried out.
+    /// Like `change`, and then lets the cluster converge.
     pub(crate) fn done(&self, line: &str, body: impl Into<Value>) -> String {
         let id = self.change(line, body);
         self.settle();
         id
     }
 
-    /// Creates an app and lets it come up.
+    /// Creates an app and waits for its deployment.
     pub(crate) fn run(&self, app: impl Into<Value>) {
         self.done("POST /v2/apps", app);
-        assert!(!self.is_deploying(), "it is up");
+        assert!(!self.is_deploying(), "the deployment has finished");
     }
 
-    /// A user's command, and all that the leader does about it.
+    /// Applies a user's command and runs the scheduler.
     pub(crate) fn command(&self, command: Command) -> Result<Applied, Rejected> {
         let applied = self.fake.apply(Principal::at("10.0.0.1"), command);
         self.plan();
         applied
     }
 
-    /// Puts an app.
     pub(crate) fn put(&self, spec: AppSpec) -> Result<DeploymentId, Rejected> {
         let applied = self.command(Command::PutApps { apps: vec![(spec, Expect::Any)], force: false });
         applied.map(|it| it.deployment.unwrap())
     }
 
-    /// Puts an app and lets it come up.
+    /// Puts an app and lets the cluster converge.
     pub(crate) fn run_spec(&self, spec: AppSpec) {
         self.put(spec).unwrap();
         self.settle();
     }
 
-    /// The leader plans until nothing is left to do.
+    /// Runs the scheduler until it is idle.
     pub(crate) fn plan(&self) {
         self.fake.plan();
     }
 
-    /// Time goes by, and the leader plans.
+    /// Advances the clock and runs the scheduler.
     pub(crate) fn pass(&self, seconds: u64) {
         self.fake.pass_ms(seconds * 1000);
         self.plan();
     }
 
-    /// Another member takes over, with nothing but what is replicated.
+    /// Simulates a failover, which keeps only the replicated state.
     pub(crate) fn fail_over(&self) {
         let bytes = rmp_serde::to_vec_named(&self.state()).unwrap();
         let state: State = rmp_serde::from_slice(&bytes).unwrap();
@@ -195,8 +193,8 @@ impl World {
         self.plan();
     }
 
-    /// The agents of all nodes that are not lost do once what they are told; what starts has this health. Returns
-    /// whether there was anything to do.
+    /// Lets the agents of all reachable nodes act on their assignments once. Started instances get this health. Returns
+    /// whether there was any work.
     pub(crate) fn obey(&self, health: Health) -> bool {
         let state = self.state();
         let mut busy = false;
@@ -221,7 +219,7 @@ impl World {
         busy
     }
 
-    /// All agents do healthily what they are told, until the cluster is at rest.
+    /// Runs the agents, with healthy instances, until the cluster converges.
     pub(crate) fn settle(&self) {
         self.plan();
         for _ in 0..1_000 {
@@ -229,22 +227,22 @@ impl World {
                 return;
             }
         }
-        panic!("the cluster never comes to rest");
+        panic!("the cluster did not converge");
     }
 
-    /// An agent reports what it saw of an instance.
+    /// Reports an agent's observation of an instance.
     pub(crate) fn see(&self, instance: InstanceId, seen: Seen) {
         let instance = Arc::clone(self.state().instance(instance).unwrap());
         self.fake.report(&instance, seen);
         self.plan();
     }
 
-    /// An instance runs, with this health where it has health checks.
+    /// Reports an instance as running, with this health if it has health checks.
     pub(crate) fn running(&self, id: InstanceId, health: Health) {
         self.see_running(id, health, Readiness::default());
     }
 
-    /// An instance runs, and its readiness check has passed.
+    /// Reports an instance as running and ready.
     pub(crate) fn ready(&self, id: InstanceId, health: Health) {
         self.see_running(id, health, Readiness { ready: true, response: None });
     }
@@ -268,31 +266,31 @@ impl World {
         self.see(id, Seen::Running { ip: Some("172.17.0.2".to_owned()), health, checks, readiness });
     }
 
-    /// An instance ends by itself.
+    /// Reports that an instance has exited.
     pub(crate) fn end(&self, id: InstanceId, kind: EndKind) {
         let code = i64::from(kind != EndKind::Finished);
         self.see(id, Seen::Ended(End { kind, exit_code: Some(code), message: format!("exit code {code}") }));
     }
 
-    /// An instance fails, and its container is removed.
+    /// Reports that an instance has failed and that its container is removed.
     pub(crate) fn crash(&self, id: InstanceId) {
         self.end(id, EndKind::Failed);
         self.see(id, Seen::Removed);
     }
 
-    /// An app's instances that shall run and have not ended, oldest first.
+    /// Returns the app's instances that should run and have not exited, oldest first.
     pub(crate) fn instances(&self, app: &str) -> Vec<Arc<Instance>> {
         let state = self.state();
         let Some(app) = state.app(&id(app)) else { return Vec::new() };
         state.instances_of(app).filter(|it| it.is_wanted()).cloned().collect()
     }
 
-    /// Their ids.
+    /// Returns the ids of `instances`.
     pub(crate) fn wanted(&self, app: &str) -> Vec<InstanceId> {
         self.instances(app).iter().map(|it| it.id).collect()
     }
 
-    /// How many instances of an app there are, by version and condition: `2 new healthy, 1 old stopping`.
+    /// Summarizes an app's instances by version and condition, such as `2 new healthy, 1 old stopping`.
     pub(crate) fn picture(&self, app: &str) -> String {
         let state = self.state();
         let Some(app) = state.app(&id(app)) else { return "gone".to_owned() };
@@ -312,42 +310,41 @@ impl World {
         groups.join(", ")
     }
 
-    /// The task ids of an app, as printed.
+    /// Returns the app's task ids from the API.
     pub(crate) fn tasks(&self, app: &str) -> Vec<String> {
         let tasks = self.get(&format!("/v2/apps{app}/tasks"))["tasks"].as_array().cloned().unwrap();
         tasks.iter().map(|it| it["id"].as_str().unwrap().to_owned()).collect()
     }
 
-    /// An app, as printed.
+    /// Returns the app from the API.
     pub(crate) fn app(&self, app: &str) -> Value {
         self.get(&format!("/v2/apps{app}"))["app"].clone()
     }
 
-    /// Whether a deployment is under way.
     pub(crate) fn is_deploying(&self) -> bool {
         self.state().n_active_deployments() > 0
     }
 
-    /// How a deployment ended; none while it is under way.
+    /// Returns a deployment's outcome, or `None` while it is in progress.
     pub(crate) fn outcome(&self, id: &str) -> Option<Outcome> {
         self.state().deployment(id.parse().unwrap()).unwrap().outcome.clone()
     }
 
-    /// What an app's definition is refused for.
+    /// Submits an app that must be rejected with 422.
     pub(crate) fn refused(&self, app: impl Into<Value>) -> Answer {
         let answer = self.ask("POST /v2/apps", app);
         assert_eq!(answer.status, 422, "{}", answer.text);
         answer
     }
 
-    /// Creates an app, and returns it as printed in the answer.
+    /// Creates an app and returns the response body.
     pub(crate) fn created(&self, app: impl Into<Value>) -> Value {
         let answer = self.ask("POST /v2/apps", app);
         assert_eq!(answer.status, 201, "{}", answer.text);
         answer.json
     }
 
-    /// Serves another member's API on a socket of this machine.
+    /// Serves another server's API on a loopback port.
     pub(crate) fn serve(&self, router: Router) -> SocketAddr {
         let metrics = HttpMetrics::register(&Registry::new()).unwrap();
         self.runtime.block_on(async {
@@ -358,7 +355,7 @@ impl World {
         })
     }
 
-    /// Listens to the events from now on.
+    /// Subscribes to the event stream.
     pub(crate) fn listen(&self, query: &str) -> Events<'_> {
         let request = Request::builder().uri(format!("/v2/events{query}")).header("accept", "text/event-stream");
         let request = request.body(Body::empty()).unwrap();
@@ -388,12 +385,12 @@ impl Events<'_> {
             }
             let body = &mut self.body;
             let next = async { tokio::time::timeout(Duration::from_secs(5), body.next()).await };
-            let chunk = self.runtime.block_on(next).expect("an event in time");
+            let chunk = self.runtime.block_on(next).expect("timed out waiting for an event");
             self.text.push_str(std::str::from_utf8(&chunk.unwrap().unwrap()).unwrap());
         }
     }
 
-    /// All events up to the first of this type, that one among them.
+    /// Returns all events up to and including the first of this type.
     pub(crate) fn until(&mut self, name: &str) -> Vec<(String, Value)> {
         let mut events = vec![self.next()];
         while events.last().is_some_and(|it| it.0 != name) {
@@ -425,7 +422,7 @@ pub(crate) fn plain(id: &str, instances: u32) -> Value {
     json!({ "id": id, "instances": instances, "cmd": "sleep 1000", "cpus": 0.1, "mem": 32, "container": container })
 }
 
-/// The same app with other fields.
+/// Overrides fields of an app.
 pub(crate) fn with(mut app: Value, fields: impl Into<Value>) -> Value {
     if let Value::Object(fields) = fields.into() {
         app.as_object_mut().unwrap().extend(fields);
@@ -433,13 +430,13 @@ pub(crate) fn with(mut app: Value, fields: impl Into<Value>) -> Value {
     app
 }
 
-/// An app as the cluster takes it.
+/// Parses an app into its internal form.
 pub(crate) fn spec(app: &Value) -> AppSpec {
     let fields = app.as_object().unwrap();
     wire::from_wire::app(&id(app["id"].as_str().unwrap()), fields, &cluster::Settings::default()).unwrap().0
 }
 
-/// The same app, whose new instances are asked whether they are ready.
+/// Adds a readiness check.
 pub(crate) fn asking_readiness(mut spec: AppSpec) -> AppSpec {
     let port_name = spec.run.ports[0].name.clone().unwrap();
     spec.policy.readiness_checks = vec![ReadinessCheck {
@@ -455,7 +452,7 @@ pub(crate) fn asking_readiness(mut spec: AppSpec) -> AppSpec {
     spec
 }
 
-/// The same app, whose instances keep 10 MiB of data each.
+/// Adds a 10 MiB persistent volume.
 pub(crate) fn resident(mut spec: AppSpec) -> AppSpec {
     let container_path = "data".to_owned();
     let volume = PersistentVolume { container_path, size_mib: 10, mode: VolumeMode::Rw };
@@ -465,7 +462,7 @@ pub(crate) fn resident(mut spec: AppSpec) -> AppSpec {
     spec
 }
 
-/// A condition of the whole answer: this status and message.
+/// Asserts a response's status and message.
 pub(crate) fn says(answer: &Answer, status: u16, message: &str) {
     assert_eq!((answer.status, &answer.json["message"]), (status, &json!(message)), "{}", answer.text);
 }

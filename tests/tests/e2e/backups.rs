@@ -1,4 +1,4 @@
-//! All members are lost, and the cluster comes back from a backup: nothing that runs is touched.
+//! Restores a cluster from a backup after losing all servers, without disturbing running containers.
 
 use crate::harness::cluster::{Task, list, text};
 use crate::harness::ekiden::verb;
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 #[test]
-fn a_cluster_comes_back_from_a_backup_and_nothing_that_runs_is_stopped() {
+fn restore_from_backup_keeps_containers_running() {
     if !have(&[Tool::Docker, Tool::Consul]) {
         return;
     }
@@ -35,7 +35,7 @@ fn a_cluster_comes_back_from_a_backup_and_nothing_that_runs_is_stopped() {
     let audit = cluster.get("/v3/audit")["entries"].take();
     assert!(audit.as_array().into_iter().flatten().any(|it| it["path"] == "/v3/snapshot"), "{audit}");
 
-    // What the backup knows nothing of.
+    // Changes made after the backup.
     let unknown = cluster.deploy(&web("/c", 1));
     cluster.put("/b", &json!({ "instances": 2 }));
     let tasks_of_b = cluster.settled("/b", 2);
@@ -46,7 +46,7 @@ fn a_cluster_comes_back_from_a_backup_and_nothing_that_runs_is_stopped() {
         world.restore(&file);
         Ok::<_, String>(())
     });
-    figure("a cluster restored from a backup", format!("{took:?}"));
+    figure("time to restore from a backup", format!("{took:?}"));
     let orphans = || {
         let all = cluster.get("/v3/orphans")["orphans"].take();
         all.as_array().into_iter().flatten().map(|it| text(&it["id"]).to_owned()).collect::<BTreeSet<_>>()
@@ -57,41 +57,41 @@ fn a_cluster_comes_back_from_a_backup_and_nothing_that_runs_is_stopped() {
         .chain(&unknown)
         .map(|it| it.instance().to_owned())
         .collect();
-    eventually("what is younger than the backup is listed", seconds(40), || {
+    eventually("instances created after the backup are listed as orphans", seconds(40), || {
         if orphans() == late { Ok(()) } else { Err(format!("{:?}, not {late:?}", orphans())) }
     });
-    assert_eq!(cluster.settled("/a", 2), tasks_of_a, "they are managed as before");
+    assert_eq!(cluster.settled("/a", 2), tasks_of_a, "the same instances are still managed");
     assert_eq!(cluster.settled("/b", 1), first_of_b);
-    assert_eq!(docker::running(&world.id), running, "nothing was stopped, nothing was started");
-    assert_eq!(consul.catalog("c").expect("Consul answers").len(), 1, "who calls it reaches it");
+    assert_eq!(docker::running(&world.id), running, "no container was stopped or started");
+    assert_eq!(consul.catalog("c").expect("Consul responds").len(), 1, "the orphan stays registered");
 
     let nodes = cluster.get("/v3/nodes");
     let booked: u64 = list(&nodes["nodes"]).filter_map(|it| it["usedPorts"].as_u64()).sum();
-    assert_eq!(booked, 5, "the orphans' ports are given to nobody: {nodes}");
+    assert_eq!(booked, 5, "the orphans' ports stay reserved: {nodes}");
 
-    // One command has them managed again, and none of them notices.
+    // Adopting the orphans does not restart them.
     let plan = verb(&cluster, &["orphan", "adopt", "--all", "--dry-run"]);
     assert!(plan.code == 0 && plan.err.contains("/c  comes back with 1 orphan"), "{plan:?}");
-    assert_eq!(orphans(), late, "it was only asked for");
+    assert_eq!(orphans(), late, "a dry run changes nothing");
     let adopted = verb(&cluster, &["orphan", "adopt", "--all"]);
     assert_eq!(adopted.code, 0, "{adopted:?}");
-    // Their version is the one by which they came back.
+    // Adoption gives them a new version, so compare only ids.
     let ids = |tasks: &[Task]| tasks.iter().map(|it| it.id.clone()).collect::<BTreeSet<_>>();
     assert_eq!(ids(&cluster.settled("/b", 2)), ids(&tasks_of_b));
     assert_eq!(ids(&cluster.settled("/c", 1)), ids(&unknown));
     assert_eq!((docker::running(&world.id), orphans()), (running, BTreeSet::new()));
-    assert_eq!(consul.catalog("c").expect("Consul answers").len(), 1, "who calls it reaches it still");
+    assert_eq!(consul.catalog("c").expect("Consul responds").len(), 1, "the adopted instance stays registered");
     cluster.put("/c", &json!({ "instances": 2 }));
     let scaled = cluster.settled("/c", 2);
     assert!(ids(&scaled).is_superset(&ids(&unknown)), "{scaled:?}");
 
-    // The cluster goes on: it replaces what ends, with its secret, and ends what it is told to.
+    // The restored cluster replaces a failed instance and passes it the secret.
     docker::kill(tasks_of_a[0].instance());
-    eventually("the killed one is replaced", seconds(40), || {
+    eventually("the killed instance is replaced", seconds(40), || {
         let now = cluster.tasks("/a");
         if now.len() == 2 && !now.contains(&tasks_of_a[0]) { Ok(()) } else { Err(format!("{now:?}")) }
     });
-    let new = cluster.settled("/a", 2).into_iter().find(|it| !tasks_of_a.contains(it)).expect("a new one");
-    let container = docker::inspect(new.instance()).expect("it runs");
+    let new = cluster.settled("/a", 2).into_iter().find(|it| !tasks_of_a.contains(it)).expect("a replacement");
+    let container = docker::inspect(new.instance()).expect("the container exists");
     assert!(container["Config"]["Env"].to_string().contains("WORD=horse"), "{}", container["Config"]["Env"]);
 }

@@ -1,4 +1,4 @@
-//! Apps, engines and machines that misbehave: each has a visible reason, nothing runs hot, nothing is lost.
+//! Failing apps, Docker daemons and hosts. Each failure must have a visible reason and cause no retry storm or loss.
 
 use crate::harness::app::{with, with_image};
 use crate::harness::cluster::{Cluster, list, text};
@@ -13,17 +13,17 @@ use std::time::Instant;
 const APP: &str = "/bad";
 
 #[test]
-fn an_image_that_does_not_exist_is_named_as_the_reason() {
+fn reports_missing_image() {
     if !have(&[Tool::Docker]) {
         return;
     }
     let dev = Dev::start(&[]);
     let cluster = dev.cluster();
-    // Nobody listens there, so the answer comes at once and from no registry.
+    // Nothing listens on this port, so the pull fails immediately without contacting a registry.
     let image = "127.0.0.1:9/nobody/nothing:1";
     cluster.post("/v2/apps", &with(with_image(web(APP, 1), image), json!({ "backoffFactor": 2 })));
     let (failure, took) = timed("the last failure names the image", seconds(10), || failure(&cluster, image));
-    figure("reason of a missing image visible", format!("{took:?}"));
+    figure("time to report a missing image", format!("{took:?}"));
     assert!(text(&failure["message"]).contains("pull"), "{failure}");
     runs_cool(&cluster);
     waits_visibly(&cluster);
@@ -33,7 +33,7 @@ fn an_image_that_does_not_exist_is_named_as_the_reason() {
 }
 
 #[test]
-fn an_app_that_exits_at_once_is_started_ever_more_rarely() {
+fn crashing_app_backs_off() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -41,11 +41,11 @@ fn an_app_that_exits_at_once_is_started_ever_more_rarely() {
     let cluster = dev.cluster();
     let exits = json!({ "args": ["--exit-after-ms", "20"], "healthChecks": null, "backoffFactor": 2 });
     cluster.post("/v2/apps", &with(web(APP, 1), exits));
-    let failure = eventually("the last failure says how it ended", seconds(10), || failure(&cluster, "1"));
+    let failure = eventually("the last failure has the exit code", seconds(10), || failure(&cluster, "1"));
     assert!(text(&failure["message"]).contains("exit"), "{failure}");
     runs_cool(&cluster);
     waits_visibly(&cluster);
-    // Each delay is twice the one before: 4 s come after 1 s and 2 s.
+    // The delay doubles: 1 s, 2 s, 4 s.
     eventually("the delay has grown", seconds(20), || {
         let item = queued(&cluster);
         let left = item["delay"]["timeLeftSeconds"].as_u64().unwrap_or(0);
@@ -58,7 +58,7 @@ fn an_app_that_exits_at_once_is_started_ever_more_rarely() {
 }
 
 #[test]
-fn an_app_that_never_becomes_healthy_is_replaced_and_says_why() {
+fn replaces_and_reports_never_healthy_instance() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -72,7 +72,7 @@ fn an_app_that_never_becomes_healthy_is_replaced_and_says_why() {
     let posted = cluster.post("/v2/apps", &with(web(APP, 2), fields));
     let deployment = text(&posted["deployments"][0]["id"]).to_owned();
     let failure = eventually("the last failure names the health check", seconds(20), || failure(&cluster, "health"));
-    assert!(text(&failure["message"]).contains("503"), "it says what the check saw: {failure}");
+    assert!(text(&failure["message"]).contains("503"), "the message has the check's result: {failure}");
     let app = cluster.app(APP);
     assert_eq!((&app["tasksHealthy"], text(&app["deployments"][0]["id"])), (&json!(0), &*deployment));
     let report = cluster.get(&format!("/v3/deployments/{deployment}"));
@@ -82,14 +82,14 @@ fn an_app_that_never_becomes_healthy_is_replaced_and_says_why() {
 }
 
 #[test]
-fn a_host_port_that_a_stranger_holds_is_named_as_the_reason_until_it_is_free() {
+fn reports_host_port_conflict_until_port_is_free() {
     if !have(&[Tool::Docker]) {
         return;
     }
     let dev = Dev::start(&[]);
     let cluster = dev.cluster();
     let range = cluster.get("/v3/nodes")["nodes"][0]["ports"].take();
-    // From the end of the range, where no other app of this cluster comes.
+    // Use the end of the range, which no other app in this cluster reaches.
     let last = range["last"].as_u64().expect("a port") as u16;
     let stranger = (0..50).find_map(|it| TcpListener::bind(("0.0.0.0", last - it)).ok()).expect("a free port");
     let port = stranger.local_addr().expect("bound").port();
@@ -106,7 +106,7 @@ fn a_host_port_that_a_stranger_holds_is_named_as_the_reason_until_it_is_free() {
 }
 
 #[test]
-fn a_docker_engine_that_hangs_degrades_the_node_and_stops_nothing() {
+fn hung_docker_degrades_node_without_stopping_instances() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -126,47 +126,47 @@ fn a_docker_engine_that_hangs_degrades_the_node_and_stops_nothing() {
         let node = cluster.get("/v3/nodes")["nodes"][0].take();
         if node["status"] == "degraded" { Ok(node) } else { Err(node) }
     });
-    figure("a hanging engine noticed", format!("{:?}", hung.elapsed()));
+    figure("time to detect a hung Docker daemon", format!("{:?}", hung.elapsed()));
     assert!(text(&node["reason"]).contains("Docker"), "{node}");
     assert_eq!(cluster.tasks("/web"), tasks, "they are still listed, and healthy");
     assert_eq!(docker::running(&world.id), containers, "they still run");
     let queue = cluster.get("/v2/queue");
     let is_late = |it: &Value| it["app"]["id"] == "/late";
     let is_starting = list(&cluster.app("/late")["tasks"]).count() == 1;
-    assert!(is_starting || list(&queue["queue"]).any(is_late), "what waits is told: {queue}");
+    assert!(is_starting || list(&queue["queue"]).any(is_late), "the waiting app is reported: {queue}");
 
     engine.hang(false);
     let healed = Instant::now();
-    eventually("the node is well again", seconds(30), || {
+    eventually("the node is ready again", seconds(30), || {
         let node = cluster.get("/v3/nodes")["nodes"][0].take();
         if node["status"] == "ready" { Ok(()) } else { Err(node) }
     });
-    figure("a healed engine noticed", format!("{:?}", healed.elapsed()));
+    figure("time to detect Docker's recovery", format!("{:?}", healed.elapsed()));
     cluster.settled_within("/late", 1, seconds(90));
     assert_eq!(cluster.settled("/web", 2), tasks);
     let now = docker::running(&world.id);
     assert!(containers.iter().all(|(id, started)| now.get(id) == Some(started)), "{containers:?} {now:?}");
-    assert_eq!(now.len(), 3, "and nothing was started twice");
+    assert_eq!(now.len(), 3, "no instance was started twice");
 }
 
-/// The app's last failure, once its message has a text in it.
+/// Returns the app's last failure if its message contains `part`.
 fn failure(cluster: &Cluster, part: &str) -> Result<Value, Value> {
     let failure = cluster.app(APP)["lastTaskFailure"].take();
     if text(&failure["message"]).contains(part) { Ok(failure) } else { Err(failure) }
 }
 
-/// Failures are not answered with a storm of launches: a backoff of 1 s allows few in the time since.
+/// Asserts that failures caused no launch storm. A backoff of 1 s allows only a few launches.
 #[track_caller]
 fn runs_cool(cluster: &Cluster) {
     let launches = cluster.metric("ekiden_launches_total");
     assert!((1..=12).contains(&launches), "{launches} launches");
 }
 
-/// The queue has the app, and `explain` says what is missing and why.
+/// Asserts that the app is in the queue and that `explain` gives a reason.
 #[track_caller]
 fn waits_visibly(cluster: &Cluster) {
-    let item = eventually("the queue has the app", seconds(10), || match queued(cluster) {
-        Value::Null => Err("it has not".to_owned()),
+    let item = eventually("the app is in the queue", seconds(10), || match queued(cluster) {
+        Value::Null => Err("not queued".to_owned()),
         item => Ok(item),
     });
     assert_eq!(item["count"], 1, "{item}");

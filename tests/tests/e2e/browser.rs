@@ -1,6 +1,7 @@
-//! The web UI in a real browser: `ui/tests/e2e.mjs`, beside a server and containers of its own.
+//! Runs the web UI's browser tests (`ui/tests/e2e.mjs`) against their own server and containers.
 //!
-//! It takes longest of all, and tests begin in the order of their names: by this one it does not run alone at the end.
+//! These are the slowest tests. Tests start in name order, so this module's name keeps them from running alone at the
+//! end.
 
 use crate::harness::process::run;
 use crate::harness::tools::skip;
@@ -9,14 +10,14 @@ use std::io::{BufRead, BufReader, Write};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-/// Where its sources are.
+/// Returns the web UI's source directory.
 pub(crate) fn sources() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../ui")
 }
 
-/// Whether `make ui` has put what the tests need there.
+/// Returns whether `make ui` has installed the test dependencies.
 pub(crate) fn is_set_up() -> bool {
-    sources().join("node_modules/playwright-core").exists() || skip("the web UI's packages are not here: run make ui")
+    sources().join("node_modules/playwright-core").exists() || skip("the web UI's packages are not installed: run make ui")
 }
 
 /// Starts a server that includes the web UI, or returns `None` if the test has to be skipped.
@@ -25,11 +26,11 @@ fn start_server() -> Option<Dev> {
         return None;
     }
     docker::image_with_shell();
-    // Long enough for what fails on purpose, short enough to see it fail.
+    // Long enough for the tests that fail on purpose, and short enough to watch the deployment fail.
     let dev = Dev::start(&["--deployment-deadline", "60s"]);
-    let page = http::get(dev.cluster().http, "/ui/").expect("an answer");
+    let page = http::get(dev.cluster().http, "/ui/").expect("a response");
     if page.to_string().contains("make ui") {
-        skip("the web UI was not built into the program: run make ui and build again");
+        skip("the binary was built without the web UI: run make ui and rebuild");
         return None;
     }
     Some(dev)
@@ -55,7 +56,7 @@ fn forms_rollbacks_and_volumes_work_in_a_browser() {
 }
 
 #[test]
-fn the_pages_keep_their_promises_in_a_browser() {
+fn pages_work_in_a_browser() {
     let Some(mut dev) = start_server() else { return };
     let mut browser =
         script("tests/e2e.mjs", &dev).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("node starts");
@@ -71,15 +72,15 @@ fn the_pages_keep_their_promises_in_a_browser() {
                 continue;
             }
         }
-        answers.write_all(b"done\n").expect("it listens");
+        answers.write_all(b"done\n").expect("write to node's stdin");
     }
-    let status = browser.wait().expect("it ends");
+    let status = browser.wait().expect("wait for node");
     assert!(status.success(), "{status}:\n{said}");
     println!("{said}");
 }
 
 #[test]
-fn what_the_pages_decide_by_themselves_is_right() {
+fn ui_unit_tests_pass() {
     if !have(&[Tool::Node]) || !is_set_up() {
         return;
     }

@@ -1,4 +1,4 @@
-//! Programs that know Marathon and have never heard of Ekiden.
+//! Compatibility with unmodified Marathon clients.
 
 use crate::harness::app::with;
 use crate::harness::cluster::Task;
@@ -11,7 +11,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 #[test]
-fn the_client_that_marathons_users_have_works_unmodified() {
+fn python_marathon_client_works() {
     if !have(&[Tool::Docker, Tool::Python]) {
         return;
     }
@@ -25,7 +25,7 @@ fn the_client_that_marathons_users_have_works_unmodified() {
 }
 
 #[test]
-fn prometheus_finds_exactly_the_instances() {
+fn prometheus_discovers_instances() {
     if !have(&[Tool::Docker, Tool::Prometheus]) {
         return;
     }
@@ -71,7 +71,7 @@ fn prometheus_finds_exactly_the_instances() {
         assert_eq!(labels["__meta_marathon_app_label_scrape"], "yes", "{labels}");
         assert_eq!(labels["__meta_marathon_image"], "ekiden-demo:1", "{labels}");
     }
-    eventually("it has scraped each", seconds(20), || {
+    eventually("Prometheus has scraped every instance", seconds(20), || {
         let answer = http::get(address, "/api/v1/query?query=up").map_err(|it| it.to_string())?.json();
         let n = answer["data"]["result"].as_array().map_or(0, Vec::len);
         if n == 3 { Ok(()) } else { Err(answer.to_string()) }
@@ -79,7 +79,7 @@ fn prometheus_finds_exactly_the_instances() {
 
     cluster.put("/demo/web", &json!({ "instances": 1 }));
     let left = cluster.settled("/demo/web", 1);
-    lists("Prometheus lists the one that is left", &addresses(&left));
+    lists("Prometheus lists the remaining instance", &addresses(&left));
 }
 
 fn target(it: &Value) -> Option<SocketAddr> {

@@ -1,4 +1,4 @@
-//! What becomes of an app's definition in the Docker engine.
+//! How an app definition maps to a Docker container.
 
 use crate::harness::app::{with, with_image};
 use crate::harness::wait::timed;
@@ -6,7 +6,7 @@ use crate::harness::{Dev, Tool, docker, eventually, have, http, seconds, web};
 use serde_json::{Value, json};
 
 #[test]
-fn a_container_has_the_limits_labels_and_variables_of_its_app() {
+fn container_has_app_limits_labels_and_env() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -14,20 +14,20 @@ fn a_container_has_the_limits_labels_and_variables_of_its_app() {
     let cluster = dev.cluster();
     let task = cluster.deploy(&web("/pay/web", 1)).remove(0);
 
-    let container = docker::inspect(task.instance()).expect("it runs");
+    let container = docker::inspect(task.instance()).expect("the container exists");
     assert_eq!(container["Name"], format!("/web.pay.{}", task.instance()));
     let host = &container["HostConfig"];
     assert_eq!(host["Memory"], 32 << 20);
     assert!(host["PidsLimit"].as_i64().is_some_and(|it| it > 0), "{}", host["PidsLimit"]);
     assert!(host["CpuShares"].as_i64() > Some(0) || host["NanoCpus"].as_i64() > Some(0), "{host}");
-    assert_eq!(host["LogConfig"], docker::own_log_config(), "the engine's own log driver counts, with a bound");
+    assert_eq!(host["LogConfig"], docker::own_log_config(), "the daemon's default log driver applies, with a size limit");
     let labels = &container["Config"]["Labels"];
     for (label, expect) in [("cluster", dev.id()), ("app", "/pay/web"), ("instance", task.instance())] {
         assert_eq!(labels[format!("ekiden.{label}")], expect, "{labels}");
     }
     assert!(labels["ekiden.node"].is_string() && labels["ekiden.version"].is_string(), "{labels}");
 
-    let env = http::get(task.address(), "/env").expect("the instance answers").json();
+    let env = http::get(task.address(), "/env").expect("the instance responds").json();
     let port = task.port.to_string();
     for (name, expect) in [
         ("MARATHON_APP_ID", "/pay/web"),
@@ -48,7 +48,7 @@ fn a_container_has_the_limits_labels_and_variables_of_its_app() {
 }
 
 #[test]
-fn an_app_on_the_hosts_network_listens_on_the_port_drawn_for_it() {
+fn host_network_app_listens_on_assigned_port() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -60,12 +60,12 @@ fn an_app_on_the_hosts_network_listens_on_the_port_drawn_for_it() {
         "container": { "type": "DOCKER", "docker": { "image": "ekiden-demo:1" } },
     });
     let task = cluster.deploy(&with(web("/host", 1), host)).remove(0);
-    let text = http::get(task.address(), "/").expect("the instance answers").text();
+    let text = http::get(task.address(), "/").expect("the instance responds").text();
     assert!(text.contains(&task.id), "{text}");
 }
 
 #[test]
-fn commands_and_command_checks_run_in_the_containers_own_shell() {
+fn commands_and_checks_run_in_container_shell() {
     if !have(&[Tool::Docker, Tool::Busybox]) {
         return;
     }
@@ -86,14 +86,14 @@ fn commands_and_command_checks_run_in_the_containers_own_shell() {
     let failing =
         with(with_image(web("/fails", 1), docker::image_with_shell()), json!({ "healthChecks": check("exit 7") }));
     cluster.put("/fails", &failing);
-    eventually("the check's exit code is told", seconds(20), || {
+    eventually("the check's exit code is reported", seconds(20), || {
         let app = cluster.app("/fails");
         if app["tasks"].to_string().contains('7') && app["tasksUnhealthy"] == 1 { Ok(()) } else { Err(app) }
     });
 }
 
 #[test]
-fn a_stop_is_polite_for_the_grace_period_and_then_hard() {
+fn stop_sends_sigkill_after_grace_period() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -107,10 +107,10 @@ fn a_stop_is_polite_for_the_grace_period_and_then_hard() {
         Some(it) => Err(it["State"].to_string()),
     };
     cluster.delete("/v2/apps/polite");
-    let ((), took) = timed("one that listens is gone", seconds(10), || gone(polite[0].instance()));
+    let ((), took) = timed("the container that handles SIGTERM is gone", seconds(10), || gone(polite[0].instance()));
     assert!(took < seconds(6), "{took:?}");
     cluster.delete("/v2/apps/deaf");
-    let ((), took) = timed("one that does not is gone", seconds(10), || gone(deaf[0].instance()));
+    let ((), took) = timed("the container that ignores SIGTERM is gone", seconds(10), || gone(deaf[0].instance()));
     assert!(took > seconds(1), "it had its grace period: {took:?}");
     cluster.no_deployments();
     assert_eq!(cluster.send("GET", "/v2/apps/deaf", &Value::Null).status, 404);

@@ -1,10 +1,10 @@
-//! Snapshots of data: taken, given to previews, and refused when they are not whole.
+//! Data snapshots: taking them, importing them into previews, and rejecting truncated ones.
 
 use crate::harness::ekiden::{Said, verb};
 use crate::harness::{Dev, Tool, docker, eventually, have, seconds};
 use std::fs;
 
-/// A database whose volume is read, and one that has commands for its data.
+/// One database that is snapshotted from its volume, and one with dump and restore commands.
 const FILE: &str = r#"
 project: staging
 defaults:
@@ -23,16 +23,16 @@ apps:
 "#;
 
 #[test]
-fn a_preview_begins_with_the_data_of_a_snapshot_and_one_that_was_cut_short_is_refused() {
+fn preview_imports_snapshot_and_rejects_truncated_one() {
     if !have(&[Tool::Docker]) {
         return;
     }
     docker::image_with_shell();
     let dev = Dev::start(&[]);
     let cluster = dev.cluster();
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("create temp dir");
     let file = dir.path().join("ekiden.yaml");
-    fs::write(&file, FILE).expect("it is written");
+    fs::write(&file, FILE).expect("write app file");
     let does = |code: i32, args: &[&str]| -> Said {
         let done = verb(&cluster, args);
         assert_eq!(done.code, code, "{args:?}: {done:?}");
@@ -60,7 +60,7 @@ fn a_preview_begins_with_the_data_of_a_snapshot_and_one_that_was_cut_short_is_re
     has("/previews/pr-7/dumped", "of-dumped");
     has("/staging/files", "later");
 
-    // What others must not see is taken out in a copy that they cannot see either.
+    // Sanitize the data in a copy that other groups cannot access.
     does(0, &["data", "snapshot", "/staging/dumped", "--name", "/cleaning/whole"]);
     let copy = ["--name", "today", "--in", "/cleaning", "--base", "/staging", "--data", "dumped=/cleaning/whole"];
     does(0, &[&["preview", "up", "--wait"][..], &copy].concat());
@@ -73,7 +73,7 @@ fn a_preview_begins_with_the_data_of_a_snapshot_and_one_that_was_cut_short_is_re
     has("/previews/pr-7/dumped", "clean");
     has("/staging/dumped", "later");
 
-    // Its own data are its own, until it begins anew.
+    // The preview's data is independent until it is reset.
     let app = "/previews/pr-7/files";
     write(app, "changed");
     does(0, &["data", "reset", app, "--yes"]);
@@ -83,19 +83,19 @@ fn a_preview_begins_with_the_data_of_a_snapshot_and_one_that_was_cut_short_is_re
     does(0, &["data", "import", app, &taken[0], "--yes"]);
     has(app, "of-files");
 
-    // What cannot be begun with destroys nothing.
+    // A rejected import destroys nothing.
     does(66, &["data", "import", app, "mistyped", "--yes"]);
     does(0, &["data", "snapshot", "/staging/files", "--name", "/private/files"]);
     let refused = does(65, &["data", "import", app, "/private/files", "--yes"]);
     assert!(refused.err.contains("is for apps in /private"), "{refused:?}");
     has(app, "of-files");
 
-    // Half a snapshot is none, and nobody starts with it.
+    // A truncated snapshot is never imported.
     let store = dev.scratch.path("data/agent/snapshots/files");
     let data = fs::read_dir(store).expect("the store").map(|it| it.expect("a file").path());
     let data = data.filter(|it| it.extension().is_some_and(|it| it == "zst")).last().expect("its data");
-    let whole = fs::read(&data).expect("it is read");
-    fs::write(&data, &whole[..whole.len() - 7]).expect("it is written");
+    let whole = fs::read(&data).expect("read snapshot");
+    fs::write(&data, &whole[..whole.len() - 7]).expect("write snapshot");
     let refused = does(65, &["data", "reset", app, "--yes"]);
     assert!(refused.err.contains("was cut short") && refused.err.contains("nothing was changed"), "{refused:?}");
     has(app, "of-files");
@@ -103,11 +103,11 @@ fn a_preview_begins_with_the_data_of_a_snapshot_and_one_that_was_cut_short_is_re
     assert!(list.contains("broken"), "{list}");
     let new = ["preview", "up", "--pr", "8", "--base", "/staging", "--data"];
     does(0, &[&new[..], &[&format!("files={}", taken[0])]].concat());
-    eventually("it says why", seconds(10), || {
+    eventually("explain reports the truncated snapshot", seconds(10), || {
         let why = does(0, &["explain", "/previews/pr-8/files"]);
         if why.out.contains("was cut short") { Ok(()) } else { Err(why.out) }
     });
-    fs::write(&data, &whole).expect("it is written");
+    fs::write(&data, &whole).expect("write snapshot");
     does(0, &["delay", "reset", "/previews/pr-8/files"]);
     cluster.settled("/previews/pr-8/files", 1);
     has("/previews/pr-8/files", "of-files");

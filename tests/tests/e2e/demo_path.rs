@@ -1,4 +1,4 @@
-//! The path of the demo: a service is deployed, scaled, updated, restarted, loses an instance, and goes.
+//! The demo's scenario: deploy, scale, update, restart, lose an instance and remove.
 
 use crate::harness::app::with_image;
 use crate::harness::cluster::{Cluster, Task};
@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 const APP: &str = "/demo/web";
 
 #[test]
-fn a_service_lives_through_all_that_happens_to_services_and_leaves_nothing_behind() {
+fn app_lifecycle_leaves_nothing_behind() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -23,19 +23,19 @@ fn a_service_lives_through_all_that_happens_to_services_and_leaves_nothing_behin
 
     cluster.put(APP, &json!({ "instances": 5 }));
     let scaled = cluster.settled(APP, 5);
-    assert!(ids(&tasks).is_subset(&ids(&scaled)), "scaling leaves those alone that run");
+    assert!(ids(&tasks).is_subset(&ids(&scaled)), "scaling keeps the running instances");
 
     cluster.put(APP, &with_image(json_of_demo(), "ekiden-demo:2"));
     let updated = cluster.settled(APP, 3);
-    assert!(ids(&updated).is_disjoint(&ids(&scaled)), "an update replaces all");
+    assert!(ids(&updated).is_disjoint(&ids(&scaled)), "an update replaces all instances");
     assert_eq!(answers(&updated), versions(&updated, "2"));
 
     cluster.put(APP, &with_image(json_of_demo(), "ekiden-demo:2"));
-    assert_eq!(cluster.settled(APP, 3), updated, "the same again changes nothing");
+    assert_eq!(cluster.settled(APP, 3), updated, "repeating the update changes nothing");
 
     cluster.post(&format!("/v2/apps{APP}/restart"), &Value::Null);
     let restarted = cluster.settled(APP, 3);
-    assert!(ids(&restarted).is_disjoint(&ids(&updated)), "a restart replaces all");
+    assert!(ids(&restarted).is_disjoint(&ids(&updated)), "a restart replaces all instances");
 
     replaces_a_killed_container(&cluster, &restarted);
 
@@ -56,9 +56,9 @@ fn replaces_a_killed_container(cluster: &Cluster, tasks: &[Task]) {
         let running = cluster.tasks(APP);
         if running.len() == 3 && !ids(&running).contains(&victim.id) { Ok(()) } else { Err(format!("{running:?}")) }
     });
-    figure("from docker kill to a replacement that runs", format!("{took:?}"));
+    figure("time from docker kill to a running replacement", format!("{took:?}"));
     let healed = cluster.settled(APP, 3);
-    assert_eq!(ids(&healed).intersection(&ids(tasks)).count(), 2, "only the killed one is replaced");
+    assert_eq!(ids(&healed).intersection(&ids(tasks)).count(), 2, "only the killed instance is replaced");
     let failure = cluster.app(APP)["lastTaskFailure"].take();
     assert_eq!(failure["taskId"], json!(victim.id), "{failure}");
 }
@@ -67,10 +67,10 @@ fn ids(tasks: &[Task]) -> BTreeSet<String> {
     tasks.iter().map(|it| it.id.clone()).collect()
 }
 
-/// What each instance says of itself at its own port: its id and its version.
+/// Returns the id and version that each instance reports on its own port.
 fn answers(tasks: &[Task]) -> BTreeSet<(String, String)> {
     let ask = |it: &Task| {
-        let text = http::get(it.address(), "/").expect("the instance answers").text();
+        let text = http::get(it.address(), "/").expect("the instance responds").text();
         let value = |name: &str| {
             let found = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
             found.unwrap_or_else(|| panic!("no {name} in {text}")).to_owned()

@@ -1,4 +1,4 @@
-//! A CI that has nothing but `curl`: two calls, and it knows how its deployment ended, and why.
+//! Deploying from CI with only `curl`: two requests return the deployment's result and its cause.
 
 use crate::harness::app::with;
 use crate::harness::cluster::{Cluster, text};
@@ -11,7 +11,7 @@ use std::thread;
 
 const APP: &str = "/pay/api";
 
-/// What `curl` prints when it is called with these arguments.
+/// Runs `curl` against the cluster and parses its output.
 #[track_caller]
 fn curl(cluster: &Cluster, path: &str, args: &[&str]) -> Value {
     let url = format!("http://{}{path}", cluster.http);
@@ -30,13 +30,13 @@ fn lines(evidence: &Value) -> Vec<String> {
     all.map(|it| text(&it["text"]).to_owned()).collect()
 }
 
-/// An update over a healthy version that dies soon after its start.
+/// An update whose instances exit right after starting.
 fn dying() -> Value {
     json!({ "id": APP, "set": { "args": ["--never-healthy", "--exit-after-ms", "50"] } })
 }
 
 #[test]
-fn with_curl_alone_a_ci_deploys_and_learns_result_and_last_lines_whoever_leads() {
+fn curl_deploy_reports_result_and_logs_across_failover() {
     if !have(&[Tool::Docker, Tool::Curl]) {
         return;
     }
@@ -54,25 +54,25 @@ fn with_curl_alone_a_ci_deploys_and_learns_result_and_last_lines_whoever_leads()
         let id = id.clone();
         thread::spawn(move || curl(&other, &format!("/v3/deployments/{id}?wait=2m"), &[]))
     };
-    // The job that sent it does not know whether it arrived, and the one that took it is gone.
+    // Kill the leader that accepted the request, and retry as a CI job would.
     world.members[leader].process.kill_hard();
-    let again = eventually("another one leads", seconds(20), || {
+    let again = eventually("a new leader is elected", seconds(20), || {
         let again = order(&one, "ci-8812", &body);
         if again["id"].is_string() { Ok(again) } else { Err(again) }
     });
-    assert_eq!(again["id"], json!(id), "a leader that changes deploys nothing twice");
+    assert_eq!(again["id"], json!(id), "the retry does not deploy again");
 
-    let ended = waits.join().expect("it is answered");
+    let ended = waits.join().expect("the waiting request completes");
     assert_eq!((&ended["status"], &ended["exitCode"]), (&json!("failed"), &json!(3)), "{ended}");
     assert!(lines(&ended["evidence"][0]).iter().any(|it| it.contains("exiting after 50ms")), "{ended}");
     let versions = curl(&other, &format!("/v3/apps{APP}/versions"), &[]);
     let newest = &versions["versions"][0];
     assert_eq!((&newest["status"], &newest["git"]["sha"]), (&json!("failed"), &json!("4be1a0")), "{versions}");
-    assert_eq!(one.tasks(APP).iter().filter(|it| it.healthy).count(), 1, "the healthy version serves");
+    assert_eq!(one.tasks(APP).iter().filter(|it| it.healthy).count(), 1, "the healthy version keeps running");
 }
 
 #[test]
-fn the_command_line_and_curl_are_told_the_same() {
+fn cli_and_curl_report_the_same_result() {
     if !have(&[Tool::Docker, Tool::Curl]) {
         return;
     }
@@ -102,7 +102,7 @@ fn the_command_line_and_curl_are_told_the_same() {
 }
 
 #[test]
-fn a_deployment_that_is_paused_stands_still_and_is_followed_to_its_end() {
+fn paused_deployment_stops_and_resumes() {
     if !have(&[Tool::Docker, Tool::Curl]) {
         return;
     }
@@ -114,8 +114,8 @@ fn a_deployment_that_is_paused_stands_still_and_is_followed_to_its_end() {
     let id = text(&started["id"]).to_owned();
     let paused = verb(&cluster, &["deployment", "pause", &id]);
     assert_eq!(paused.code, 0, "{paused:?}");
-    // What was on its way arrives; nothing follows it.
-    let there = eventually("it stands still", seconds(20), || {
+    // Launches in flight complete, but no new ones start.
+    let there = eventually("the instances stop changing", seconds(20), || {
         let before = cluster.tasks(APP);
         thread::sleep(seconds(2));
         let after = cluster.tasks(APP);

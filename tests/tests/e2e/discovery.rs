@@ -1,4 +1,4 @@
-//! What stands in Consul: exactly the healthy instances, soon, and nothing of ours besides.
+//! Consul registration: exactly the healthy instances are listed, promptly, and other entries are untouched.
 
 use crate::harness::cluster::{Cluster, Task, text};
 use crate::harness::ekiden::verb;
@@ -12,11 +12,11 @@ const APP: &str = "/demo/web";
 const OTHER: &str = "/demo/other";
 const SERVICE: &str = "web-demo";
 
-/// So soon the list follows what happens.
+/// The time within which Consul must reflect a change.
 const FOLLOWS: Duration = seconds(5);
 
 #[test]
-fn dns_names_exactly_the_healthy_instances() {
+fn dns_lists_exactly_the_healthy_instances() {
     if !have(&[Tool::Docker, Tool::Consul, Tool::Dig]) {
         return;
     }
@@ -34,45 +34,45 @@ fn dns_names_exactly_the_healthy_instances() {
 
     let tasks = cluster.deploy(&json_of_demo());
     let took = follows(&consul, &cluster, 3);
-    figure("DNS after the deployment of 3", format!("{took:?}"));
+    figure("DNS delay after deploying 3", format!("{took:?}"));
     assert_eq!(consul.srv(SERVICE), names(&tasks));
 
     cluster.put(APP, &json!({ "instances": 5 }));
     let scaled = cluster.settled(APP, 5);
     let took = follows(&consul, &cluster, 5);
-    figure("DNS after the scale to 5", format!("{took:?}"));
+    figure("DNS delay after scaling to 5", format!("{took:?}"));
 
     docker::kill(scaled[2].instance());
     let dead = (scaled[2].host.clone(), scaled[2].port);
-    let ((), took) = timed("the killed one is named no more", FOLLOWS, || {
+    let ((), took) = timed("the killed instance is deregistered", FOLLOWS, || {
         let named = consul.srv(SERVICE);
         if named.contains(&dead) { Err(format!("{named:?}")) } else { Ok(()) }
     });
-    figure("DNS without the killed one", format!("{took:?}"));
+    figure("DNS delay after a kill", format!("{took:?}"));
     cluster.settled(APP, 5);
     follows(&consul, &cluster, 5);
 
     let sick = &cluster.tasks(APP)[0];
     let sick_name = (sick.host.clone(), sick.port);
-    http::send(sick.address(), "POST", "/fail?on=1", b"").expect("the instance answers");
-    let ((), took) = timed("the unhealthy one is named no more", FOLLOWS, || {
+    http::send(sick.address(), "POST", "/fail?on=1", b"").expect("the instance responds");
+    let ((), took) = timed("the unhealthy instance is deregistered", FOLLOWS, || {
         let named = consul.srv(SERVICE);
         if named.contains(&sick_name) { Err(format!("{named:?}")) } else { Ok(()) }
     });
-    figure("DNS without the unhealthy one", format!("{took:?}"));
+    figure("DNS delay after a failed health check", format!("{took:?}"));
 
     let removed = verb(&cluster, &["app", "remove", APP, "--yes", "--wait"]);
     assert_eq!(removed.code, 0, "{removed:?}");
-    let ((), took) = timed("nobody is named", FOLLOWS, || match consul.srv(SERVICE) {
+    let ((), took) = timed("all instances are deregistered", FOLLOWS, || match consul.srv(SERVICE) {
         named if named.is_empty() => Ok(()),
         named => Err(format!("{named:?}")),
     });
-    figure("DNS empty after the removal", format!("{took:?}"));
-    assert_eq!(consul.entries(), entries, "the entries of others are as they were");
+    figure("DNS delay after removing the app", format!("{took:?}"));
+    assert_eq!(consul.entries(), entries, "other entries are unchanged");
 }
 
 #[test]
-fn updates_wait_for_a_consul_that_hangs_and_say_so_while_all_else_goes_on() {
+fn hung_consul_blocks_only_updates() {
     if !have(&[Tool::Docker, Tool::Consul, Tool::Dig]) {
         return;
     }
@@ -85,7 +85,7 @@ fn updates_wait_for_a_consul_that_hangs_and_say_so_while_all_else_goes_on() {
 
     consul.hang(true);
     docker::kill(other[0].instance());
-    eventually("what dies is replaced", seconds(30), || {
+    eventually("the killed instance is replaced", seconds(30), || {
         let tasks = cluster.tasks(OTHER);
         if tasks.iter().any(|it| it.healthy && it.id != other[0].id) { Ok(()) } else { Err(format!("{tasks:?}")) }
     });
@@ -96,12 +96,12 @@ fn updates_wait_for_a_consul_that_hangs_and_say_so_while_all_else_goes_on() {
 
     let restart = cluster.post(&format!("/v2/apps{APP}/restart"), &Value::Null);
     let deployment = format!("/v3/deployments/{}", text(&restart["deploymentId"]));
-    let why = eventually("the deployment says what it waits for", seconds(30), || {
+    let why = eventually("the deployment reports that it waits for Consul", seconds(30), || {
         let report = cluster.get(&deployment);
         let why = report["waiting"].to_string();
         if why.contains("Consul") { Ok(why) } else { Err(report) }
     });
-    figure("what an update says while Consul hangs", why);
+    figure("reason reported while Consul hangs", why);
 
     consul.hang(false);
     let tasks = cluster.settled_within(APP, 1, seconds(30));
@@ -109,11 +109,11 @@ fn updates_wait_for_a_consul_that_hangs_and_say_so_while_all_else_goes_on() {
         let named = consul.srv(SERVICE);
         if named == names(&tasks) { Ok(()) } else { Err(format!("{named:?}")) }
     });
-    figure("Consul up to date after it hung", format!("{took:?}"));
+    figure("time to catch up after Consul recovers", format!("{took:?}"));
 }
 
 #[test]
-fn entries_survive_the_control_plane_and_stale_ones_go_when_it_comes_back() {
+fn consul_entries_survive_outage_and_stale_ones_are_removed() {
     if !have(&[Tool::Docker, Tool::Consul, Tool::Dig]) {
         return;
     }
@@ -124,11 +124,11 @@ fn entries_survive_the_control_plane_and_stale_ones_go_when_it_comes_back() {
     follows(&consul, &cluster, 2);
 
     dev.kill_hard();
-    assert_eq!(consul.srv(SERVICE), names(&tasks), "they run, so they are named");
+    assert_eq!(consul.srv(SERVICE), names(&tasks), "running instances stay registered");
     docker::kill(tasks[0].instance());
     dev.start_again();
-    // What it knew last, and says first, is that both run.
-    eventually("what was killed is known to be gone", seconds(20), || {
+    // Right after the restart, the stored state still shows both as running.
+    eventually("the killed instance is detected", seconds(20), || {
         let now = cluster.tasks(APP);
         if now.iter().any(|it| it.id == tasks[0].id) { Err(format!("{} instances", now.len())) } else { Ok(()) }
     });
@@ -136,12 +136,12 @@ fn entries_survive_the_control_plane_and_stale_ones_go_when_it_comes_back() {
     follows(&consul, &cluster, 2);
 }
 
-/// Waits until DNS names so many instances, and just those that are healthy now; returns how long that took.
+/// Waits until DNS lists exactly the `n` healthy instances. Returns how long that took.
 fn follows(consul: &Consul, cluster: &Cluster, n: usize) -> Duration {
-    let what = format!("DNS names the {n} healthy instances");
+    let what = format!("DNS lists the {n} healthy instances");
     let look = || {
         let (named, healthy) = (consul.srv(SERVICE), names(&cluster.tasks(APP)));
-        if named.len() == n && named == healthy { Ok(()) } else { Err(format!("{named:?}, healthy are {healthy:?}")) }
+        if named.len() == n && named == healthy { Ok(()) } else { Err(format!("{named:?}, but the healthy ones are {healthy:?}")) }
     };
     timed(&what, FOLLOWS, look).1
 }

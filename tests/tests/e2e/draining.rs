@@ -1,4 +1,4 @@
-//! A node is emptied, or filled again, while its apps are asked: no request fails, and all go where it was said.
+//! Drains and rebalances nodes under load. No request may fail, and instances must move as planned.
 
 use crate::harness::app::with;
 use crate::harness::cluster::{list, text};
@@ -13,11 +13,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Instant;
 
-/// So many instances each.
+/// Each app's name and instance count.
 const APPS: [(&str, u32); 6] = [("a", 5), ("b", 4), ("c", 4), ("d", 3), ("e", 2), ("f", 2)];
 
-/// Asks these services all the time while something is done: what came of that, how many requests there were, and how those
-/// ended that failed.
+/// Sends requests to these services while `act` runs. Returns its result, the request count and the failures.
 fn asked_meanwhile<T>(consul: &Consul, services: &[String], act: impl FnOnce() -> T) -> (T, usize, Vec<String>) {
     let (done, began) = (AtomicBool::new(false), Instant::now());
     thread::scope(|scope| {
@@ -35,13 +34,13 @@ fn asked_meanwhile<T>(consul: &Consul, services: &[String], act: impl FnOnce() -
         });
         let came = act();
         done.store(true, Ordering::Relaxed);
-        let (n, failures) = prober.join().expect("the prober ends");
+        let (n, failures) = prober.join().expect("the prober does not panic");
         (came, n, failures)
     })
 }
 
 #[test]
-fn a_node_is_drained_as_it_was_said_and_no_request_fails() {
+fn drain_follows_plan_without_failed_requests() {
     if !have(&[Tool::Docker, Tool::Consul]) {
         return;
     }
@@ -52,7 +51,7 @@ fn a_node_is_drained_as_it_was_said_and_no_request_fails() {
     world.has_nodes(1);
     let cluster = world.members[0].cluster;
     for (name, n) in APPS {
-        // One that may never have more than it wants goes instance by instance.
+        // An app without over-capacity moves one instance at a time.
         let over = u32::from(name != "a");
         let upgrade = json!({ "minimumHealthCapacity": 0.5, "maximumOverCapacity": over });
         cluster.post(
@@ -64,7 +63,7 @@ fn a_node_is_drained_as_it_was_said_and_no_request_fails() {
     cluster.post("/v2/apps", &with(web("/stays", 1), stays));
     for (name, n) in APPS {
         cluster.settled_within(&format!("/drain/{name}"), n as usize, seconds(120));
-        eventually("Consul names them", seconds(10), || match consul.catalog(&format!("{name}-drain")) {
+        eventually("Consul lists the instances", seconds(10), || match consul.catalog(&format!("{name}-drain")) {
             Ok(named) if named.len() == n as usize => Ok(()),
             other => Err(format!("{other:?}")),
         });
@@ -100,10 +99,10 @@ fn a_node_is_drained_as_it_was_said_and_no_request_fails() {
         asked_meanwhile(&consul, &APPS.map(|(name, _)| format!("{name}-drain")), || {
             verb(&cluster, &["node", "drain", "node-1", "--yes", "--reason", "kernel update", "--timeout", "3m"])
         });
-    figure("a node with 20 instances of 6 apps drained", format!("{:?}, {requests} requests", began.elapsed()));
+    figure("time to drain 20 instances of 6 apps", format!("{:?}, {requests} requests", began.elapsed()));
     assert_eq!(failures, [""; 0], "{drained:?}");
     assert!(requests > 100, "{requests}");
-    assert_eq!(drained.code, 8, "one cannot move: {drained:?}");
+    assert_eq!(drained.code, 8, "one instance cannot move: {drained:?}");
     assert!(drained.err.contains("/stays  1 instance cannot move: no other node takes it"), "{drained:?}");
 
     for (name, n) in APPS {
@@ -115,13 +114,13 @@ fn a_node_is_drained_as_it_was_said_and_no_request_fails() {
     let node = cluster.get("/v3/nodes/node-1");
     assert_eq!((text(&node["status"]), &node["nInstances"]), ("draining", &json!(1)), "{node}");
     assert_eq!(docker::running(&world.id).len(), 21);
-    // What stays is served, and the node opens again.
+    // Uncordoning makes the node ready again.
     assert_eq!(verb(&cluster, &["node", "uncordon", "node-1"]).code, 0);
     assert_eq!(cluster.get("/v3/nodes/node-1")["status"], "ready");
 }
 
 #[test]
-fn an_empty_node_is_filled_when_somebody_asks_for_it_and_no_request_fails() {
+fn rebalance_fills_empty_node_without_failed_requests() {
     if !have(&[Tool::Docker, Tool::Consul]) {
         return;
     }
@@ -137,7 +136,7 @@ fn an_empty_node_is_filled_when_somebody_asks_for_it_and_no_request_fails() {
     }
     for name in names {
         cluster.settled_within(&format!("/fill/{name}"), 2, seconds(60));
-        eventually("Consul names them", seconds(10), || match consul.catalog(&format!("{name}-fill")) {
+        eventually("Consul lists the instances", seconds(10), || match consul.catalog(&format!("{name}-fill")) {
             Ok(named) if named.len() == 2 => Ok(()),
             other => Err(format!("{other:?}")),
         });
@@ -145,7 +144,7 @@ fn an_empty_node_is_filled_when_somebody_asks_for_it_and_no_request_fails() {
     world.agent("node-2", "node-2", &settings);
     world.has_nodes(2);
     let on = |node: &str| cluster.get(&format!("/v3/nodes/{node}"))["nInstances"].as_u64();
-    assert_eq!(on("node-2"), Some(0), "nothing moves by itself");
+    assert_eq!(on("node-2"), Some(0), "instances do not move without a rebalance");
     let said = verb(&cluster, &["rebalance", "--dry-run"]);
     assert_eq!((said.code, said.err.matches("goes from node-1 to node-2").count()), (0, 3), "{said:?}");
 

@@ -1,4 +1,4 @@
-//! The simulated engine does as this machine's does.
+//! Runs the simulated daemon's conformance suite against the real Docker daemon.
 
 use crate::harness::process::run;
 use crate::harness::{Tool, docker, have};
@@ -7,10 +7,10 @@ use std::sync::Mutex;
 use std::thread;
 use tests::engines::{BEHAVIOURS, Docker, play};
 
-/// So many lines are played at once: most of the time an engine waits.
+/// Scenarios to run concurrently. They mostly wait for Docker.
 const AT_ONCE: usize = 6;
 
-/// The machine's own engine, where one line has names, ports and volumes of its own.
+/// The host's Docker daemon, with separate names, ports and volumes for each scenario.
 struct Real {
     line: usize,
     image: &'static str,
@@ -20,7 +20,7 @@ struct Real {
 
 impl Real {
     fn new(line: usize, image: &'static str) -> Self {
-        let volumes = tempfile::tempdir().expect("a directory");
+        let volumes = tempfile::tempdir().expect("create temp dir");
         Self { line, image, made: BTreeSet::new(), volumes }
     }
 
@@ -28,7 +28,7 @@ impl Real {
         format!("ekiden-line-{}-{}-{short}", std::process::id(), self.line)
     }
 
-    /// Below the ports that the kernel gives to clients, and those that other tests have.
+    /// Uses ports below the ephemeral range that no other test uses.
     fn port(&self, text: &str) -> Vec<String> {
         let (port, transports) = text.split_once('/').expect("a port and its transports");
         let port = 29_000 + 4 * self.line as u16 + port.parse::<u16>().expect("a port");
@@ -46,12 +46,12 @@ impl Real {
             "web" => (self.image, "trap 'exit 143' TERM; while :; do sleep 0.05; done"),
             "slow" => (self.image, "trap '' TERM; while :; do sleep 0.05; done"),
             "crash" => (self.image, "sleep 0.2; exit 1"),
-            // Long enough to be seen running on a busy machine.
+            // Long enough to be seen running on a busy host.
             "job" => (self.image, "sleep 3"),
             "greedy" => (self.image, "x=x; while :; do x=$x$x; done"),
-            // Nobody listens there, which is known at once.
+            // Nothing listens on this port, so the pull fails immediately.
             "missing" => ("127.0.0.1:1/missing:1", ""),
-            other => panic!("'{other}' is no program"),
+            other => panic!("unknown program '{other}'"),
         };
         let mut args = vec!["create".to_owned(), "--name".to_owned(), self.name(name)];
         args.extend(["--memory=16m", "--memory-swap=16m", "--entrypoint=sh"].map(str::to_owned));
@@ -61,7 +61,7 @@ impl Real {
         Self::ask(&args.iter().map(String::as_str).collect::<Vec<_>>())
     }
 
-    /// What the engine refuses it says in sentences, which change little over the years.
+    /// Runs `docker` and classifies an error by its message. These messages rarely change.
     fn ask(args: &[&str]) -> Result<(), String> {
         const REFUSALS: [(&str, &str); 8] = [
             ("bind source path does not exist", "no volume"),
@@ -97,7 +97,7 @@ impl Docker for Real {
                 Self::ask(&["wait", &full])
             }
             "wait" => Self::ask(&["wait", &full]),
-            other => panic!("'{other}' is no verb"),
+            other => panic!("unknown operation '{other}'"),
         }
     }
 
@@ -122,7 +122,7 @@ impl Drop for Real {
 }
 
 #[test]
-fn the_real_engine_does_as_the_simulated_one() {
+fn real_docker_matches_simulation() {
     if !have(&[Tool::Docker, Tool::Busybox]) {
         return;
     }
@@ -132,14 +132,14 @@ fn the_real_engine_does_as_the_simulated_one() {
         for _ in 0..AT_ONCE {
             scope.spawn(|| {
                 loop {
-                    let next = lines.lock().expect("nobody panics with it").next();
+                    let next = lines.lock().expect("lock is not poisoned").next();
                     let Some((n, (what, line))) = next else { return };
                     if let Err(error) = play(&mut Real::new(n, image), line) {
-                        otherwise.lock().expect("nobody panics with it").push(format!("{what}: {error}"));
+                        otherwise.lock().expect("lock is not poisoned").push(format!("{what}: {error}"));
                     }
                 }
             });
         }
     });
-    assert_eq!(otherwise.into_inner().expect("nobody panics with it"), [] as [&str; 0]);
+    assert_eq!(otherwise.into_inner().expect("lock is not poisoned"), [] as [&str; 0]);
 }

@@ -1,4 +1,4 @@
-//! The stream of events, as a load balancer or a CI reads it.
+//! The event stream, as a load balancer or CI job reads it.
 
 use crate::harness::cluster::text;
 use crate::harness::{Cluster, Dev, Tool, have, http, seconds, web};
@@ -7,7 +7,7 @@ use std::io::{BufRead, BufReader};
 use std::net::TcpStream;
 
 #[test]
-fn a_reader_that_comes_back_misses_nothing() {
+fn resumed_subscriber_misses_no_events() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -21,22 +21,21 @@ fn a_reader_that_comes_back_misses_nothing() {
     for kind in ["api_post_event", "deployment_info", "status_update_event", "health_status_changed_event"] {
         assert!(kinds.contains(&kind), "{kind} in {kinds:?}");
     }
-    let running = all.iter().find(|it| it.data["taskStatus"] == "TASK_RUNNING").expect("its task runs");
+    let running = all.iter().find(|it| it.data["taskStatus"] == "TASK_RUNNING").expect("a TASK_RUNNING event");
     assert_eq!((&running.data["appId"], running.data["ports"].as_array().map(Vec::len)), (&"/web".into(), Some(1)));
     for it in &all {
         assert_eq!(text(&it.data["eventType"]), it.kind);
     }
 
-    // It comes back after the first half.
+    // Resume after the first half of the events.
     let logged: Vec<&Event> = all.iter().filter(|it| !it.id.is_empty()).collect();
     let (seen, missed) = logged.split_at(logged.len() / 2);
-    let mut again = Events::open(&cluster, Some(&seen.last().expect("half of many").id));
+    let mut again = Events::open(&cluster, Some(&seen.last().expect("at least two events").id));
     let told = again.until("deployment_success");
     let told: Vec<&str> = told.iter().filter(|it| !it.id.is_empty()).map(|it| it.id.as_str()).collect();
     assert_eq!(told, missed.iter().map(|it| it.id.as_str()).collect::<Vec<_>>());
 }
 
-/// An event as it was sent.
 #[derive(Debug)]
 struct Event {
     id: String,
@@ -44,7 +43,7 @@ struct Event {
     data: Value,
 }
 
-/// A reader of the stream.
+/// An event stream subscriber.
 struct Events {
     lines: std::io::Lines<BufReader<TcpStream>>,
 }
@@ -62,8 +61,8 @@ impl Events {
         let mut events = Vec::new();
         let (mut id, mut event) = (String::new(), String::new());
         for line in self.lines.by_ref() {
-            let line = line.expect("the stream goes on");
-            // Chunk sizes stand between them, and mean nothing here.
+            let line = line.expect("read event stream");
+            // Ignore the chunk size lines.
             match line.split_once(':').map(|(name, it)| (name, it.trim())) {
                 Some(("id", it)) => it.clone_into(&mut id),
                 Some(("event", it)) => it.clone_into(&mut event),

@@ -1,4 +1,4 @@
-//! Commands inside of containers, by `ekiden exec`: through any member, with what is read, written and answered.
+//! `ekiden exec` through any server: stdin, output and exit code.
 
 use crate::harness::app::{with, with_image};
 use crate::harness::ekiden::{ekiden, verb};
@@ -11,7 +11,7 @@ use std::process::{Command, Output, Stdio};
 
 const APP: &str = "/shell";
 
-/// Runs a command in the app, and gives it something to read.
+/// Runs a command in the app's container with this stdin.
 fn exec(cluster: &Cluster, input: &[u8], args: &[&str]) -> Output {
     let mut child = Command::new(ekiden())
         .args([&["exec", APP, "--"], args].concat())
@@ -20,17 +20,17 @@ fn exec(cluster: &Cluster, input: &[u8], args: &[&str]) -> Output {
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
-        .expect("the program starts");
+        .expect("start ekiden");
     let (mut stdin, input) = (child.stdin.take().expect("a pipe"), input.to_vec());
-    // Beside its reading: more than a pipe holds.
+    // Write on another thread, because the input exceeds the pipe buffer.
     let writer = std::thread::spawn(move || stdin.write_all(&input));
-    let output = child.wait_with_output().expect("it ends");
+    let output = child.wait_with_output().expect("wait for ekiden");
     let _ = writer.join();
     output
 }
 
 #[test]
-fn a_command_reads_writes_and_ends_as_on_the_node_itself() {
+fn exec_forwards_stdio_and_exit_code() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -42,7 +42,7 @@ fn a_command_reads_writes_and_ends_as_on_the_node_itself() {
     let app = with_image(with(web(APP, 1), json!({ "cmd": null })), docker::image_with_shell());
     let tasks = leading.deploy(&app);
 
-    // Bytes of all kinds, more than anything on the way holds at once.
+    // Binary data that is larger than any buffer on the way.
     let long: Vec<u8> = (0..2_000_000_u32).map(|it| (it * 31 % 251) as u8).collect();
     for cluster in [&leading, &other] {
         let output = exec(cluster, &long, &["cat"]);
@@ -54,7 +54,7 @@ fn a_command_reads_writes_and_ends_as_on_the_node_itself() {
         (&output.stdout[..], &output.stderr[..], output.status.code()),
         (&b"out\n"[..], &b"err\n"[..], Some(42))
     );
-    // With a terminal of a known size; engines give it that a moment after the start.
+    // Docker sets the terminal size shortly after the start, so poll for it.
     let wait = "test -t 0 || exit 1; until stty size 2>/dev/null | grep .; do :; done";
     let sized = verb(&leading, &["exec", "--tty", &tasks[0].id, "--", "sh", "-c", wait]);
     assert_eq!((sized.code, sized.out.trim()), (0, "24 80"), "{sized:?}");
@@ -62,27 +62,27 @@ fn a_command_reads_writes_and_ends_as_on_the_node_itself() {
     assert!(!missing.status.success());
     assert!(String::from_utf8_lossy(&[missing.stdout, missing.stderr].concat()).contains("no-such-program"));
 
-    // Who goes away leaves nothing behind.
+    // Disconnecting the client stops the command.
     let mut child = Command::new(ekiden())
         .args(["exec", APP, "--", "sleep", "98765"])
         .env("EKIDEN_URL", format!("http://{}", other.http))
         .stdin(Stdio::piped())
         .spawn()
-        .expect("the program starts");
+        .expect("start ekiden");
     let sleeps = || {
         let processes = run("docker", &["top", &docker::container_of(tasks[0].instance())]);
         String::from_utf8_lossy(&processes.stdout).contains("98765")
     };
-    eventually("it runs", seconds(20), || if sleeps() { Ok(()) } else { Err("it does not run") });
-    child.kill().expect("it can be killed");
+    eventually("the command runs", seconds(20), || if sleeps() { Ok(()) } else { Err("not running") });
+    child.kill().expect("kill ekiden");
     let _ = child.wait();
-    eventually("it is ended", seconds(20), || if sleeps() { Err("it goes on") } else { Ok(()) });
+    eventually("the command is stopped", seconds(20), || if sleeps() { Err("still running") } else { Ok(()) });
     let events = verb(&other, &["events", "--type", "instance-entered", "-o", "json"]);
     assert!(events.out.contains("sleep 98765") && events.out.contains("no-such-program"), "{events:?}");
 }
 
 #[test]
-fn nobody_enters_a_container_where_the_operator_has_not_allowed_it() {
+fn exec_is_denied_unless_enabled_on_agent() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -114,18 +114,18 @@ fn run_and_exec_pass_output_through_or_fail() {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()
-            .expect("the program starts")
+            .expect("start ekiden")
     };
     let script = r"printf 'a\tb\033\377\000\r\n'; printf 'warning\t' >&2; printf '%3000000d' 7";
     let expect = [b"a\tb\x1b\xff\0\r\n".as_slice(), &vec![b' '; 2_999_999], b"7"].concat();
     for name in ["run", "exec"] {
-        let output = start(name, script).wait_with_output().expect("it ends");
+        let output = start(name, script).wait_with_output().expect("wait for ekiden");
         assert_eq!((output.status.code(), &*String::from_utf8_lossy(&output.stderr)), (Some(0), "warning\t"), "{name}");
         assert!(output.stdout == expect, "{name}: {} of {} bytes", output.stdout.len(), expect.len());
 
         let mut child = start(name, "while :; do echo y; sleep 1; done");
         drop(child.stdout.take());
-        let output = child.wait_with_output().expect("it ends");
+        let output = child.wait_with_output().expect("wait for ekiden");
         assert_eq!(output.status.code(), Some(141), "{name}");
         assert!(String::from_utf8_lossy(&output.stderr).contains("the output pipe was closed"), "{name}");
     }

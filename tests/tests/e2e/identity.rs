@@ -1,4 +1,4 @@
-//! Nodes that are called otherwise, directories that were copied, containers that nobody speaks of.
+//! Renamed nodes, copied data directories and orphaned containers.
 
 use crate::harness::cluster::Cluster;
 use crate::harness::world::World;
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::process::Command;
 
-/// A member's answer to `GET /v3/nodes` when it knows one node, which is called so and takes instances.
+/// Succeeds if the cluster has exactly one node, which has this name and is ready.
 fn only_node(cluster: &Cluster, name: &str) -> Result<(), Value> {
     let nodes = cluster.get("/v3/nodes");
     let all = nodes["nodes"].as_array().map_or(0, Vec::len);
@@ -15,11 +15,11 @@ fn only_node(cluster: &Cluster, name: &str) -> Result<(), Value> {
     if is_it { Ok(()) } else { Err(nodes) }
 }
 
-/// Waits until Consul lists exactly these instances, each as one of a node of this name.
+/// Waits until Consul lists exactly these instances, all under this node name.
 #[track_caller]
 fn lists(consul: &Consul, node: &str, instances: &BTreeSet<String>) {
     let expected: BTreeSet<(String, String)> = instances.iter().map(|it| (it.clone(), node.to_owned())).collect();
-    eventually("Consul follows", seconds(20), || {
+    eventually("Consul is up to date", seconds(20), || {
         let entries = consul.entries();
         let meta = |it: &Value, key: &str| it["Meta"][key].as_str().map(str::to_owned);
         let all = entries.as_object().into_iter().flat_map(|it| it.values());
@@ -29,13 +29,12 @@ fn lists(consul: &Consul, node: &str, instances: &BTreeSet<String>) {
     });
 }
 
-/// The instances that an app has now.
 fn instances(cluster: &Cluster, app: &str) -> BTreeSet<String> {
     cluster.tasks(app).iter().map(|it| it.instance().to_owned()).collect()
 }
 
 #[test]
-fn a_renamed_node_is_the_same_and_a_copied_directory_is_refused_at_both() {
+fn renamed_node_keeps_identity_and_copied_data_dir_is_rejected() {
     if !have(&[Tool::Docker, Tool::Consul]) {
         return;
     }
@@ -51,32 +50,32 @@ fn a_renamed_node_is_the_same_and_a_copied_directory_is_refused_at_both() {
     lists(&consul, "node-1", &ids);
     world.agents[0].kill_hard();
     world.agent("first", "renamed", &settings);
-    eventually("the node is there under its new name", seconds(20), || only_node(&cluster, "renamed"));
-    assert_eq!(cluster.settled("/web", 2), tasks, "with its instances");
+    eventually("the node appears under its new name", seconds(20), || only_node(&cluster, "renamed"));
+    assert_eq!(cluster.settled("/web", 2), tasks, "the node keeps its instances");
     assert_eq!(docker::running(&world.id), containers);
     lists(&consul, "renamed", &ids);
 
     let (from, to) = (world.scratch.path("first"), world.scratch.path("copy"));
     assert!(Command::new("cp").arg("-r").arg(from).arg(to).status().expect("cp").success());
     assert!(!world.agents[1].said().contains("was copied"), "{}", world.agents[1].said());
-    // A machine of its own would have a Consul of its own.
+    // A separate host would have its own Consul agent.
     world.agent("copy", "node-2", "");
     for n in [1, 2] {
-        eventually("both are told that there are two", seconds(20), || {
+        eventually("both agents log the duplicate", seconds(20), || {
             let said = world.agents[n].said();
             if said.contains("data directory was copied") { Ok(()) } else { Err(said) }
         });
     }
-    assert_eq!(docker::running(&world.id), containers, "nothing is ended");
+    assert_eq!(docker::running(&world.id), containers, "no container is stopped");
     world.agents[2].kill_hard();
-    eventually("the one that is left is taken in", seconds(40), || only_node(&cluster, "renamed"));
+    eventually("the remaining agent is accepted", seconds(40), || only_node(&cluster, "renamed"));
     assert_eq!(cluster.settled("/web", 2), tasks);
     assert_eq!(docker::running(&world.id), containers);
     lists(&consul, "renamed", &ids);
 }
 
 #[test]
-fn what_a_forgotten_node_left_is_an_orphan_until_it_is_removed() {
+fn removed_node_leaves_orphans_until_they_are_removed() {
     if !have(&[Tool::Docker, Tool::Consul]) {
         return;
     }
@@ -105,7 +104,7 @@ fn what_a_forgotten_node_left_is_an_orphan_until_it_is_removed() {
         assert_eq!((&it["app"], &it["running"], &it["node"]), (&json!("/web"), &json!(true), &json!("node-1")), "{it}");
     }
     cluster.settled("/web", 2);
-    assert_eq!(docker::running(&world.id).len(), 4, "the new ones run beside the old ones");
+    assert_eq!(docker::running(&world.id).len(), 4, "the replacements run alongside the orphans");
     let new = instances(&cluster, "/web");
     assert!(new.is_disjoint(&old));
     lists(&consul, "node-1", &new);
@@ -113,7 +112,7 @@ fn what_a_forgotten_node_left_is_an_orphan_until_it_is_removed() {
         let path = format!("/v3/orphans/{}", it["id"].as_str().expect("an id"));
         assert_eq!(cluster.send("DELETE", &path, &Value::Null).status, 204);
     }
-    eventually("they are gone", seconds(30), || {
+    eventually("the orphans are gone", seconds(30), || {
         let (left, list) = (docker::running(&world.id), cluster.get("/v3/orphans"));
         if left.len() == 2 && list == json!({ "orphans": [] }) { Ok(()) } else { Err(format!("{left:?} {list}")) }
     });

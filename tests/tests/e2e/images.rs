@@ -22,22 +22,22 @@ fn registry(scratch: &Scratch) -> (Process, String) {
     let log = scratch.path("registry.log");
     let process = Process::start("registry", &Tool::Registry.path(), &["serve", &config], &log);
     let listens = address.parse().expect("an address");
-    eventually("the registry answers", seconds(20), || {
+    eventually("the registry responds", seconds(20), || {
         http::get(listens, "/v2/").map(drop).map_err(|it| it.to_string())
     });
     (process, address)
 }
 
-/// Gives a tag to an image, and leaves nothing of it on the node.
+/// Pushes an image under `tag` and removes the local tag.
 fn push(image: &str, tag: &str) {
     says("docker", &["tag", image, tag]);
     says("docker", &["push", "--quiet", tag]);
     says("docker", &["rmi", tag]);
 }
 
-/// What an instance says that it is.
+/// Returns the version that an instance reports.
 fn version(task: &Task) -> String {
-    let page = http::get(task.address(), "/").expect("it answers").text();
+    let page = http::get(task.address(), "/").expect("the instance responds").text();
     page.lines().find(|it| it.contains("version")).unwrap_or(&page).to_owned()
 }
 
@@ -46,7 +46,7 @@ fn app_of(cluster: &Cluster) -> Vec<Task> {
 }
 
 #[test]
-fn all_instances_of_a_version_have_one_image_whatever_becomes_of_its_tag() {
+fn version_keeps_its_digest_when_tag_moves() {
     if !have(&[Tool::Docker, Tool::Registry]) {
         return;
     }
@@ -60,16 +60,16 @@ fn all_instances_of_a_version_have_one_image_whatever_becomes_of_its_tag() {
     let (one, of_one) = (cluster.get("/v3/apps/pinned")["digest"].take(), version(&first[0]));
     assert!(one.as_str().is_some_and(|it| it.starts_with("sha256:")), "{one}");
 
-    // The tag is given to another image, and an instance is replaced.
+    // Move the tag to another image and replace an instance.
     push("ekiden-demo:2", &tag);
     cluster.send("DELETE", &format!("/v2/apps/pinned/tasks/{}", first[0].id), &json!(null)).good();
-    let replaced = eventually("another takes its place", seconds(40), || {
+    let replaced = eventually("the instance is replaced", seconds(40), || {
         let tasks = app_of(&cluster);
         if tasks.iter().any(|it| it.id == first[0].id) { Err("not yet") } else { Ok(tasks) }
     });
-    assert!(replaced.iter().all(|it| version(it) == of_one), "all are of the image that was deployed");
+    assert!(replaced.iter().all(|it| version(it) == of_one), "all instances run the deployed image");
 
-    // The same file deploys nothing, until somebody has the tag looked up again.
+    // The same file changes nothing unless `--refresh` resolves the tag again.
     let file = dev.scratch.write("app.json", app.to_string()).display().to_string();
     let same = verb(&cluster, &["plan", "--detailed-exit-code", &file]);
     assert_eq!(same.code, 0, "{same:?}");
@@ -81,7 +81,7 @@ fn all_instances_of_a_version_have_one_image_whatever_becomes_of_its_tag() {
     assert!(now.iter().all(|it| version(it) != of_one), "{}", version(&now[0]));
     assert_ne!(cluster.get("/v3/apps/pinned")["digest"], one);
 
-    // The way back leads to the image of then, not to what its tag stands for.
+    // A rollback restores the old digest, not the tag's current one.
     let back = verb(&cluster, &["rollback", "/pinned", "--wait", "--yes"]);
     assert_eq!(back.code, 0, "{back:?}");
     assert!(app_of(&cluster).iter().all(|it| version(it) == of_one));
@@ -89,7 +89,7 @@ fn all_instances_of_a_version_have_one_image_whatever_becomes_of_its_tag() {
     assert!(versions.out.contains(&format!("{tag}@{}", one.as_str().unwrap_or_default())), "{versions:?}");
     for image in ["1", "2"] {
         let name = format!("ekiden-demo:{image}");
-        assert!(docker::inspect(&name).is_none(), "no container has the name of {name}");
+        assert!(docker::inspect(&name).is_none(), "no container is named {name}");
     }
 }
 

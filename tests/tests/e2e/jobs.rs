@@ -1,4 +1,4 @@
-//! Jobs on a real engine: before a new version, by a schedule whoever leads, and a command for once.
+//! Jobs on a real Docker daemon: release commands, schedules across restarts, and one-off commands.
 
 use crate::harness::ekiden::verb;
 use crate::harness::{Dev, Tool, docker, eventually, have, seconds};
@@ -20,7 +20,7 @@ apps:
     job: { schedule: "*/2 * * * * *" }
 "#;
 
-/// The times of its schedule for which a job has run or was to, and how that ended, the first one first.
+/// Returns the scheduled time and result of each run, oldest first.
 fn times(job: &Value) -> Vec<(u64, String)> {
     let runs = job["job"]["runs"].as_array().expect("its runs");
     let time = |it: &Value| wire::time::parse(it["scheduledFor"].as_str().expect("a time")).expect("a time").0;
@@ -28,57 +28,57 @@ fn times(job: &Value) -> Vec<(u64, String)> {
 }
 
 #[test]
-fn jobs_run_when_they_shall_and_once() {
+fn jobs_run_once_at_the_right_time() {
     if !have(&[Tool::Docker]) {
         return;
     }
     docker::image_with_shell();
     let mut dev = Dev::start(&[]);
     let cluster = dev.cluster();
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("create temp dir");
     let file = dir.path().join("ekiden.yaml");
     let file = file.to_str().expect("a path");
     let deploy = |text: &str| {
-        fs::write(file, text).expect("it is written");
+        fs::write(file, text).expect("write app file");
         verb(&cluster, &["deploy", file, "--wait"])
     };
     let first = deploy(FILE);
     assert_eq!(first.code, 0, "{first:?}");
     let before = cluster.settled("/pay/api", 1)[0].id.clone();
 
-    // What comes before the new version fails: nothing is replaced.
+    // The release command fails, so nothing is replaced.
     let failed = deploy(&FILE.replace("exit 0", "exit 5").replace("debug", "info"));
     assert_eq!(failed.code, 3, "{failed:?}");
     assert!(failed.err.contains("migrating") && failed.err.contains("exited with code 5"), "{failed:?}");
     assert_eq!(cluster.settled("/pay/api", 1)[0].id, before);
 
-    // A command has what the app has, and its exit code is the verb's.
+    // A one-off command gets the app's environment, and the CLI returns its exit code.
     let once = verb(&cluster, &["run", "/pay/api", "--", "sh", "-c", "echo level $LEVEL; exit 7"]);
     assert_eq!((once.code, once.out.trim()), (7, "level info"), "{once:?}");
-    eventually("nothing is left of it", seconds(10), || {
+    eventually("the temporary environment is removed", seconds(10), || {
         match cluster.get("/v3/environments")["environments"].as_array() {
             Some(it) if it.is_empty() => Ok(()),
             other => Err(format!("{other:?}")),
         }
     });
 
-    // Whoever leads dies again and again, and each time of the schedule has its run.
+    // Kill the leader repeatedly. No scheduled time may run twice.
     for _ in 0..6 {
         dev.kill_hard();
         dev.start_again();
-        eventually("it leads", seconds(20), || {
+        eventually("the server is the leader again", seconds(20), || {
             let n = times(&cluster.get("/v3/apps/pay/tidy")).len();
-            if n > 0 { Ok(()) } else { Err("no run is known") }
+            if n > 0 { Ok(()) } else { Err("no runs yet") }
         });
     }
     let known = times(&cluster.get("/v3/apps/pay/tidy")).len();
-    let runs = eventually("it goes on", seconds(20), || {
+    let runs = eventually("the job keeps running", seconds(20), || {
         let runs = times(&cluster.get("/v3/apps/pay/tidy"));
         if runs.len() > known + 2 || runs.len() == 30 { Ok(runs) } else { Err(format!("{runs:?}")) }
     });
     for pair in runs.windows(2) {
         let gap = pair[1].0 - pair[0].0;
-        // Who was away for longer makes up for the last time alone.
+        // After a longer outage, only the latest missed time runs.
         assert!(gap >= 2_000 && gap % 2_000 == 0, "{runs:?}");
     }
     assert!(runs.iter().all(|it| it.1 != "failed"), "{runs:?}");

@@ -1,15 +1,15 @@
-//! Apps to deploy.
+//! App definitions for the tests.
 
 use serde_json::{Value, json};
 use std::path::Path;
 
-/// The demo's app, as the repository has it.
+/// Loads `deploy/demo/web.json`.
 pub(crate) fn json_of_demo() -> Value {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/demo/web.json");
     serde_json::from_slice(&std::fs::read(file).expect("the demo's app")).expect("JSON")
 }
 
-/// The demo's app under another name, with another number of instances.
+/// Returns the demo app with this id and instance count.
 pub(crate) fn web(id: &str, instances: u32) -> Value {
     let mut app = json_of_demo();
     app["id"] = json!(id);
@@ -17,7 +17,7 @@ pub(crate) fn web(id: &str, instances: u32) -> Value {
     app
 }
 
-/// The same with other fields; null takes one away.
+/// Overrides fields of an app. A null removes the field.
 pub(crate) fn with(mut app: Value, fields: Value) -> Value {
     let Value::Object(fields) = fields else { panic!("fields are an object") };
     for (name, value) in fields {
@@ -27,7 +27,6 @@ pub(crate) fn with(mut app: Value, fields: Value) -> Value {
     app
 }
 
-/// The same with another image.
 pub(crate) fn with_image(mut app: Value, image: &str) -> Value {
     app["container"]["docker"]["image"] = json!(image);
     app

@@ -1,4 +1,4 @@
-//! A cluster as its users see it: an address that answers.
+//! An API client for the tests.
 
 use super::http::{self, Answer};
 use super::wait::{eventually, seconds};
@@ -6,16 +6,16 @@ use serde_json::{Value, json};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// How long a deployment of a few instances may take on a busy machine.
+/// The timeout for a small deployment on a busy host.
 pub(crate) const DEPLOYED: Duration = seconds(60);
 
-/// One member's API.
+/// One server's API.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Cluster {
     pub(crate) http: SocketAddr,
 }
 
-/// A task that runs.
+/// A running task.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Task {
     pub(crate) id: String,
@@ -26,7 +26,7 @@ pub(crate) struct Task {
 }
 
 impl Task {
-    /// The container's name.
+    /// Returns the instance id.
     pub(crate) fn instance(&self) -> &str {
         self.id.rsplit_once('.').map_or(&self.id, |(_, it)| it)
     }
@@ -37,7 +37,7 @@ impl Task {
 }
 
 impl Cluster {
-    /// Sends a request; no answer at all is a failure of the test.
+    /// Sends a request. Panics if there is no response.
     #[track_caller]
     pub(crate) fn send(&self, method: &str, path: &str, body: &Value) -> Answer {
         let body = if body.is_null() { Vec::new() } else { body.to_string().into_bytes() };
@@ -57,7 +57,7 @@ impl Cluster {
         self.send("POST", path, body).good()
     }
 
-    /// Replaces fields of an app, or makes it.
+    /// Updates fields of an app, or creates it.
     #[track_caller]
     pub(crate) fn put(&self, app: &str, body: &Value) -> Value {
         self.send("PUT", &format!("/v2/apps{app}"), body).good()
@@ -68,13 +68,12 @@ impl Cluster {
         self.send("DELETE", path, &Value::Null).good()
     }
 
-    /// The app as the API prints it.
     #[track_caller]
     pub(crate) fn app(&self, id: &str) -> Value {
         self.get(&format!("/v2/apps{id}"))["app"].take()
     }
 
-    /// Its tasks that run, in order of their ids.
+    /// Returns the app's running tasks, sorted by id.
     #[track_caller]
     pub(crate) fn tasks(&self, app: &str) -> Vec<Task> {
         let app = self.app(app);
@@ -83,7 +82,7 @@ impl Cluster {
         tasks
     }
 
-    /// Waits until exactly so many of its tasks run, all are healthy, and nothing is under way.
+    /// Waits until the app has exactly `instances` tasks, all healthy, and no deployment.
     #[track_caller]
     pub(crate) fn settled(&self, app: &str, instances: usize) -> Vec<Task> {
         self.settled_within(app, instances, DEPLOYED)
@@ -103,7 +102,7 @@ impl Cluster {
         })
     }
 
-    /// Makes an app and waits for it.
+    /// Creates an app and waits until it is healthy.
     #[track_caller]
     pub(crate) fn deploy(&self, app: &Value) -> Vec<Task> {
         self.post("/v2/apps", app);
@@ -111,23 +110,23 @@ impl Cluster {
         self.settled(app["id"].as_str().expect("an id"), instances)
     }
 
-    /// Removes an app and waits until nothing of it is left.
+    /// Removes an app and waits for the deployment.
     #[track_caller]
     pub(crate) fn remove(&self, app: &str) {
         self.delete(&format!("/v2/apps{app}"));
         self.no_deployments();
     }
 
-    /// Waits until nothing is under way.
+    /// Waits until no deployment is in progress.
     #[track_caller]
     pub(crate) fn no_deployments(&self) {
-        eventually("no deployment is under way", DEPLOYED, || {
+        eventually("no deployment is in progress", DEPLOYED, || {
             let deployments = self.get("/v2/deployments");
             if deployments == json!([]) { Ok(()) } else { Err(deployments) }
         });
     }
 
-    /// A whole number of `/metrics/prometheus`, by its name and labels as printed; 0 where it is not there.
+    /// Returns an integer metric by its name and labels as printed, or 0 if it is absent.
     #[track_caller]
     pub(crate) fn metric(&self, name: &str) -> u64 {
         let answer = self.send("GET", "/metrics/prometheus", &Value::Null).text();
@@ -147,12 +146,12 @@ fn task(it: &Value) -> Task {
     }
 }
 
-/// The items of an array; none where there is no array.
+/// Iterates over an array. Any other value is empty.
 pub(crate) fn list(it: &Value) -> impl Iterator<Item = &Value> {
     it.as_array().into_iter().flatten()
 }
 
-/// A text; empty where there is none.
+/// Returns a string value, or an empty string.
 pub(crate) fn text(it: &Value) -> &str {
     it.as_str().unwrap_or_default()
 }

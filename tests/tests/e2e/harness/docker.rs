@@ -1,4 +1,4 @@
-//! A look at the Docker engine behind the agents' backs.
+//! Inspects the Docker daemon directly, bypassing the agents.
 
 use super::process::{run, says};
 use serde_json::{Value, json};
@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-/// The demo's images, versions 1 and 2, and one that never becomes healthy; built once a run.
+/// Builds the demo images once per run: versions 1 and 2, and one that never becomes healthy.
 pub(crate) fn images() {
     static BUILT: OnceLock<()> = OnceLock::new();
     BUILT.get_or_init(|| {
@@ -17,14 +17,14 @@ pub(crate) fn images() {
     });
 }
 
-/// The demo's image with a variable, which tells it to misbehave.
+/// Builds a demo image with an extra environment variable.
 pub(crate) fn image_with(variable: &str, tag: &str) {
     let plain = says("docker", &["create", "ekiden-demo:1"]);
     says("docker", &["commit", "--change", &format!("ENV {variable}"), plain.trim(), tag]);
     says("docker", &["rm", plain.trim()]);
 }
 
-/// The demo's image with a shell in it.
+/// Builds the demo image with a shell and returns its tag.
 pub(crate) fn image_with_shell() -> &'static str {
     build(&["--shell", "ekiden-demo-shell:1"]);
     "ekiden-demo-shell:1"
@@ -35,14 +35,14 @@ fn build(args: &[&str]) {
     says(root.join("scripts/demo-image"), args);
 }
 
-/// Every container of a cluster, also one that has ended: its id.
+/// Returns the ids of a cluster's containers, including exited ones.
 pub(crate) fn containers(cluster: &str) -> Vec<String> {
     let filter = format!("label=ekiden.cluster={cluster}");
     let ids = says("docker", &["ps", "--all", "--quiet", "--no-trunc", "--filter", &filter]);
     ids.lines().map(str::to_owned).collect()
 }
 
-/// The ids of a cluster's running containers and when each was started.
+/// Returns the id and start time of each of a cluster's running containers.
 pub(crate) fn running(cluster: &str) -> BTreeMap<String, String> {
     let running = containers(cluster).into_iter().filter_map(|id| {
         let it = inspect(&id)?;
@@ -63,22 +63,21 @@ pub(crate) fn container_of(instance: &str) -> String {
     ids.lines().next_back().unwrap_or(instance).to_owned()
 }
 
-/// What the engine says of a container, or of an instance's container; nothing if it is gone.
+/// Inspects a container or an instance's container. Returns `None` if it is gone.
 pub(crate) fn inspect(container: &str) -> Option<Value> {
     let output = run("docker", &["inspect", "--type", "container", &container_of(container)]);
     let mut all: Value = serde_json::from_slice(&output.stdout).ok()?;
     all.get_mut(0).map(Value::take)
 }
 
-/// `docker kill`.
 pub(crate) fn kill(container: &str) {
     says("docker", &["kill", &container_of(container)]);
 }
 
-/// Removes all containers of a cluster, running or not, whose agents are dead.
+/// Removes all containers of a cluster whose agents have stopped.
 pub(crate) fn remove_all(cluster: &str) {
     let filter = format!("label=ekiden.cluster={cluster}");
-    // The engine may still be making what an agent asked for with its last breath.
+    // Docker may still be creating a container that an agent requested just before it stopped.
     let mut empty_looks = 0;
     for _ in 0..20 {
         if empty_looks == 3 {
@@ -97,8 +96,7 @@ pub(crate) fn remove_all(cluster: &str) {
     }
 }
 
-/// What becomes of the output of a container that asks for nothing special: the engine's own driver, and a bound where
-/// that has none.
+/// Returns the expected default log config: the daemon's driver, plus a size limit for `json-file`.
 pub(crate) fn own_log_config() -> Value {
     let driver = run("docker", &["info", "--format", "{{.LoggingDriver}}"]).stdout;
     match String::from_utf8_lossy(&driver).trim() {

@@ -1,4 +1,4 @@
-//! The program itself.
+//! Runs the `ekiden` binary.
 
 use super::cluster::Cluster;
 use super::docker;
@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 
-/// The built program: `cargo build --workspace` puts it two folders above this test.
+/// Returns the binary, which `cargo build --workspace` puts two directories above this test.
 pub(crate) fn ekiden() -> PathBuf {
     let test = std::env::current_exe().expect("a path");
     let program = test.ancestors().nth(2).expect("a target directory").join("ekiden");
@@ -18,7 +18,7 @@ pub(crate) fn ekiden() -> PathBuf {
     program
 }
 
-/// `ekiden dev` with a data directory of its own.
+/// `ekiden dev` with its own data directory.
 pub(crate) struct Dev {
     process: Process,
     cluster: Cluster,
@@ -28,7 +28,7 @@ pub(crate) struct Dev {
 }
 
 impl Dev {
-    /// Starts it with further arguments and waits until it answers.
+    /// Starts it with extra arguments and waits until it is ready.
     pub(crate) fn start(args: &[&str]) -> Self {
         docker::images();
         let scratch = Scratch::new();
@@ -40,7 +40,7 @@ impl Dev {
         all.extend(["--data-dir".to_owned(), data_dir.display().to_string()]);
         all.extend(["--ports".to_owned(), format!("{first}-{last}")]);
         all.extend(args.iter().map(|&it| it.to_owned()));
-        // How long new instances live before they count is `living`'s subject, and costs time elsewhere.
+        // The minimum healthy time has its own tests and would only slow down the others.
         if !args.contains(&"--min-live") {
             all.extend(["--min-live", "0s"].map(str::to_owned));
         }
@@ -50,12 +50,11 @@ impl Dev {
         it
     }
 
-    /// The cluster.
     pub(crate) fn cluster(&self) -> Cluster {
         self.cluster
     }
 
-    /// The cluster's id.
+    /// Returns the cluster id.
     pub(crate) fn id(&self) -> &str {
         &self.id
     }
@@ -65,18 +64,18 @@ impl Dev {
         self.process.kill_hard();
     }
 
-    /// SIGTERM, and how it ended.
+    /// Sends SIGTERM and returns the exit status.
     pub(crate) fn terminate(&mut self) -> ExitStatus {
         self.process.terminate(seconds(20))
     }
 
-    /// Starts it again on the same data directory.
+    /// Restarts it on the same data directory.
     pub(crate) fn start_again(&mut self) {
         self.process = launch(&self.args, &self.scratch);
         self.ready();
     }
 
-    /// Runs a second one on the same data directory, which must end by itself; its status and all it wrote.
+    /// Runs a second process on the same data directory, which must exit on its own. Returns its status and output.
     pub(crate) fn start_second(&self) -> (ExitStatus, String) {
         let [port] = free_ports();
         let mut args: Vec<&str> = self.args.iter().map(String::as_str).collect();
@@ -87,7 +86,7 @@ impl Dev {
         (second.ends(seconds(20)), second.said())
     }
 
-    /// All it wrote to its log.
+    /// Returns its log.
     pub(crate) fn said(&self) -> String {
         self.process.said()
     }
@@ -97,9 +96,9 @@ impl Dev {
     }
 }
 
-/// Waits until a cluster has a leader and a node that takes instances; returns its id.
+/// Waits until a cluster has a leader and a ready node. Returns the cluster id.
 pub(crate) fn ready(cluster: &Cluster, mut check: impl FnMut()) -> String {
-    eventually("the cluster answers and has a node", seconds(30), || {
+    eventually("the cluster responds and has a node", seconds(30), || {
         check();
         let nodes = http::get(cluster.http, "/v3/nodes").map_err(|it| it.to_string())?;
         if nodes.json()["nodes"][0]["status"] != "ready" {
@@ -129,7 +128,7 @@ impl Drop for Dev {
     }
 }
 
-/// What a verb said, and how it ended.
+/// The exit code and output of a CLI command.
 #[derive(Debug)]
 pub(crate) struct Said {
     pub(crate) code: i32,
@@ -137,12 +136,12 @@ pub(crate) struct Said {
     pub(crate) err: String,
 }
 
-/// Runs a verb against a cluster.
+/// Runs a CLI command against a cluster.
 pub(crate) fn verb(cluster: &Cluster, args: &[&str]) -> Said {
     verb_in(cluster, Path::new("."), args)
 }
 
-/// The same in a folder, as a build does.
+/// Runs a CLI command against a cluster in the directory `dir`.
 pub(crate) fn verb_in(cluster: &Cluster, dir: &Path, args: &[&str]) -> Said {
     let output = Command::new(ekiden())
         .args(args)
@@ -150,7 +149,7 @@ pub(crate) fn verb_in(cluster: &Cluster, dir: &Path, args: &[&str]) -> Said {
         .env("EKIDEN_URL", format!("http://{}", cluster.http))
         .stdin(Stdio::null())
         .output()
-        .expect("the program starts");
+        .expect("start ekiden");
     Said {
         code: output.status.code().unwrap_or(-1),
         out: String::from_utf8_lossy(&output.stdout).into_owned(),

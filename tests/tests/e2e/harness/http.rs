@@ -1,4 +1,4 @@
-//! The least HTTP client: one request a connection, an answer read to its end.
+//! A minimal HTTP client that sends one request per connection.
 
 use serde_json::Value;
 use std::fmt;
@@ -6,14 +6,14 @@ use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-/// No request of a test takes longer; a member may wait for a leader before it answers.
+/// The request timeout. It allows for a server that waits for a leader.
 const TIMEOUT: Duration = Duration::from_secs(15);
 
-/// What a server answered.
+/// An HTTP response.
 #[derive(Clone, Debug)]
 pub(crate) struct Answer {
     pub(crate) status: u16,
-    /// Names in lower case.
+    /// Header names are lowercase.
     pub(crate) headers: Vec<(String, String)>,
     pub(crate) body: Vec<u8>,
 }
@@ -27,12 +27,12 @@ impl Answer {
         String::from_utf8_lossy(&self.body).into_owned()
     }
 
-    /// The body as JSON; null where it is none.
+    /// Returns the body as JSON, or null if it is not JSON.
     pub(crate) fn json(&self) -> Value {
         serde_json::from_slice(&self.body).unwrap_or(Value::Null)
     }
 
-    /// The body of an answer that must be 200 or 201.
+    /// Asserts status 200 or 201 and returns the JSON body.
     #[track_caller]
     pub(crate) fn good(self) -> Value {
         assert!(matches!(self.status, 200 | 201), "{self}");
@@ -46,7 +46,7 @@ impl fmt::Display for Answer {
     }
 }
 
-/// A request's bytes; the length of the body is added, and the type where it is JSON.
+/// Encodes a request, adding `Content-Length`.
 pub(crate) fn request(method: &str, path: &str, headers: &[(&str, &str)], body: &[u8]) -> Vec<u8> {
     let mut head = format!("{method} {path} HTTP/1.1\r\nhost: ekiden\r\nconnection: close\r\n");
     for (name, value) in headers {
@@ -59,24 +59,23 @@ pub(crate) fn request(method: &str, path: &str, headers: &[(&str, &str)], body: 
     [head.as_bytes(), body].concat()
 }
 
-/// Sends a request on a connection of its own.
+/// Sends a request on a new connection.
 pub(crate) fn send(address: SocketAddr, method: &str, path: &str, body: &[u8]) -> io::Result<Answer> {
     let headers: &[(&str, &str)] = if body.is_empty() { &[] } else { &[("content-type", "application/json")] };
     exchange(address, &request(method, path, headers, body))
 }
 
-/// `GET` without a body.
 pub(crate) fn get(address: SocketAddr, path: &str) -> io::Result<Answer> {
     send(address, "GET", path, b"")
 }
 
-/// Sends bytes as they are and reads one answer.
+/// Sends raw bytes and reads one response.
 pub(crate) fn exchange(address: SocketAddr, request: &[u8]) -> io::Result<Answer> {
     let mut stream = TcpStream::connect_timeout(&address, TIMEOUT)?;
     stream.set_read_timeout(Some(TIMEOUT))?;
     stream.set_write_timeout(Some(TIMEOUT))?;
     stream.set_nodelay(true)?;
-    // A server may refuse a request before it has read it all; its answer counts.
+    // A server may reject a request before reading all of it, so prefer its response to a write error.
     let sent = stream.write_all(request);
     let mut bytes = Vec::new();
     match stream.read_to_end(&mut bytes) {
@@ -87,25 +86,25 @@ pub(crate) fn exchange(address: SocketAddr, request: &[u8]) -> io::Result<Answer
 
 fn read(bytes: &[u8], is_head: bool) -> io::Result<Answer> {
     let wrong = |what: &str| io::Error::new(io::ErrorKind::InvalidData, what.to_owned());
-    let end = bytes.windows(4).position(|it| it == b"\r\n\r\n").ok_or_else(|| wrong("no end of the headers"))?;
-    let head = std::str::from_utf8(&bytes[..end]).map_err(|_| wrong("headers that are no text"))?;
+    let end = bytes.windows(4).position(|it| it == b"\r\n\r\n").ok_or_else(|| wrong("unterminated headers"))?;
+    let head = std::str::from_utf8(&bytes[..end]).map_err(|_| wrong("headers are not UTF-8"))?;
     let mut lines = head.split("\r\n");
     let status = lines.next().and_then(|it| it.get(9..12)?.parse().ok()).ok_or_else(|| wrong("no status"))?;
     let headers = lines.filter_map(|line| line.split_once(':'));
     let headers: Vec<_> = headers.map(|(name, it)| (name.to_ascii_lowercase(), it.trim().to_owned())).collect();
     let answer = Answer { status, headers, body: bytes[end + 4..].to_vec() };
     if answer.header("transfer-encoding").is_some_and(|it| it.eq_ignore_ascii_case("chunked")) {
-        let body = unchunk(&answer.body).ok_or_else(|| wrong("an answer that was cut"))?;
+        let body = unchunk(&answer.body).ok_or_else(|| wrong("truncated response"))?;
         return Ok(Answer { body, ..answer });
     }
     let length = answer.header("content-length").and_then(|it| it.parse::<usize>().ok());
     if !is_head && length.is_some_and(|it| it != answer.body.len()) {
-        return Err(wrong("an answer that was cut"));
+        return Err(wrong("truncated response"));
     }
     Ok(answer)
 }
 
-/// Puts the chunks together; nothing if the last one is missing.
+/// Decodes a chunked body. Returns `None` if the final chunk is missing.
 fn unchunk(mut bytes: &[u8]) -> Option<Vec<u8>> {
     let mut body = Vec::new();
     loop {
@@ -120,7 +119,7 @@ fn unchunk(mut bytes: &[u8]) -> Option<Vec<u8>> {
     }
 }
 
-/// Writes a request and keeps the connection open, for answers that do not end.
+/// Sends a request for an event stream and returns the open connection.
 pub(crate) fn open(address: SocketAddr, path: &str, headers: &[(&str, &str)]) -> io::Result<TcpStream> {
     let mut stream = TcpStream::connect_timeout(&address, TIMEOUT)?;
     let mut all = vec![("accept", "text/event-stream")];

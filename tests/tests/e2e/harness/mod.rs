@@ -1,4 +1,4 @@
-//! What the tests share: a cluster to ask, to wait for, and to clean up after.
+//! Shared helpers that start, query, wait for and clean up clusters.
 
 pub(crate) mod app;
 pub(crate) mod cluster;

@@ -1,4 +1,4 @@
-//! Child processes that never outlive the test, and where they write.
+//! Child processes that never outlive the test, and their scratch directories.
 
 use super::wait::{eventually, seconds};
 use std::fs::File;
@@ -7,7 +7,7 @@ use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-/// A running program; it is killed when this is dropped.
+/// A child process that is killed on drop.
 pub(crate) struct Process {
     name: String,
     child: Child,
@@ -15,7 +15,7 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    /// Starts a program that writes to a log. Should the test itself be killed, the kernel kills the program.
+    /// Starts a process that writes to `log`. If the test is killed, the kernel kills the child.
     pub(crate) fn start(name: &str, program: &Path, args: &[&str], log: &Path) -> Self {
         let out = File::options().create(true).append(true).open(log).expect("a log");
         let child = Command::new("setpriv")
@@ -37,36 +37,35 @@ impl Process {
         assert!(sent.success(), "cannot send {signal} to {}", self.name);
     }
 
-    /// `kill -9`, and waits until it is gone.
+    /// Sends SIGKILL and waits for the exit.
     pub(crate) fn kill_hard(&mut self) {
         self.child.kill().expect("a child can be killed");
         self.child.wait().expect("a child can be waited for");
     }
 
-    /// SIGTERM, and waits for its end.
+    /// Sends SIGTERM and waits for the exit.
     pub(crate) fn terminate(&mut self, limit: Duration) -> ExitStatus {
         self.signal("TERM");
         self.ends(limit)
     }
 
-    /// Waits for its end.
     pub(crate) fn ends(&mut self, limit: Duration) -> ExitStatus {
         let (name, child) = (&self.name, &mut self.child);
-        eventually(&format!("{name} ends"), limit, || match child.try_wait() {
+        eventually(&format!("{name} exits"), limit, || match child.try_wait() {
             Ok(Some(status)) => Ok(status),
-            Ok(None) => Err("it runs".to_owned()),
+            Ok(None) => Err("still running".to_owned()),
             Err(error) => Err(error.to_string()),
         })
     }
 
-    /// Fails with the end of the log if it has ended.
+    /// Panics with the tail of the log if the process has exited.
     pub(crate) fn check(&mut self) {
         if let Ok(Some(status)) = self.child.try_wait() {
-            panic!("{} ended, {status}; its log ends with:\n{}", self.name, tail(&self.log, 20));
+            panic!("{} exited ({status}); last log lines:\n{}", self.name, tail(&self.log, 20));
         }
     }
 
-    /// All it wrote.
+    /// Returns its log.
     pub(crate) fn said(&self) -> String {
         std::fs::read_to_string(&self.log).unwrap_or_default()
     }
@@ -77,7 +76,7 @@ impl Drop for Process {
         let _ = self.child.kill();
         let _ = self.child.wait();
         if std::thread::panicking() {
-            eprintln!("--- the log of {} ends with:\n{}---", self.name, tail(&self.log, 60));
+            eprintln!("--- last log lines of {}:\n{}---", self.name, tail(&self.log, 60));
         }
     }
 }
@@ -88,14 +87,14 @@ fn tail(log: &Path, n: usize) -> String {
     lines[lines.len().saturating_sub(n)..].iter().flat_map(|it| ["    ", it, "\n"]).collect()
 }
 
-/// Runs a command to its end.
+/// Runs a command to completion.
 pub(crate) fn run(program: impl AsRef<Path>, args: &[&str]) -> Output {
     let program = program.as_ref();
     let output = Command::new(program).args(args).stdin(Stdio::null()).output();
     output.unwrap_or_else(|error| panic!("cannot run {}: {error}", program.display()))
 }
 
-/// What a command that must succeed prints.
+/// Runs a command that must succeed and returns its stdout.
 #[track_caller]
 pub(crate) fn says(program: impl AsRef<Path>, args: &[&str]) -> String {
     let program = program.as_ref();
@@ -105,7 +104,7 @@ pub(crate) fn says(program: impl AsRef<Path>, args: &[&str]) -> String {
     String::from_utf8(output.stdout).expect("text")
 }
 
-/// A new directory, removed when this is dropped; it stays where the test failed.
+/// A temporary directory that is removed on drop, unless the test failed.
 pub(crate) struct Scratch {
     path: PathBuf,
 }
@@ -119,15 +118,14 @@ impl Scratch {
         Self { path }
     }
 
-    /// A path in it.
     pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.path.join(name)
     }
 
-    /// A file in it.
+    /// Writes a file in the directory and returns its path.
     pub(crate) fn write(&self, name: &str, content: impl AsRef<[u8]>) -> PathBuf {
         let path = self.path(name);
-        std::fs::write(&path, content).expect("a file in a directory of the test's own");
+        std::fs::write(&path, content).expect("write scratch file");
         path
     }
 }
@@ -135,21 +133,21 @@ impl Scratch {
 impl Drop for Scratch {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            eprintln!("--- what the test wrote is in {}", self.path.display());
+            eprintln!("--- the test's files are in {}", self.path.display());
         } else {
             let _ = std::fs::remove_dir_all(&self.path);
         }
     }
 }
 
-/// Ports of the loopback that nobody listens on now, and that no other test of this process was given.
+/// Returns unused loopback ports that no other test in this process has been given.
 ///
-/// They are below the range from which the kernel gives ports to clients, so that none of those takes one meanwhile.
+/// They are below the ephemeral range, so no client socket can take one in the meantime.
 pub(crate) fn free_ports<const N: usize>() -> [u16; N] {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     const FIRST: u32 = 20_000;
     const COUNT: u32 = 8_000;
-    // Two runs at a time, as of two work trees, begin at different places.
+    // Concurrent runs, such as from two worktrees, start at different offsets.
     let offset = std::process::id().wrapping_mul(97);
     std::array::from_fn(|_| {
         eventually("a free port", seconds(10), || {
@@ -161,7 +159,7 @@ pub(crate) fn free_ports<const N: usize>() -> [u16; N] {
     })
 }
 
-/// A range of host ports that no other node of this process was given.
+/// Returns a host port range that no other node in this process has been given.
 pub(crate) fn port_range() -> (u16, u16) {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     const FIRST: u32 = 28_000;

@@ -1,4 +1,4 @@
-//! A Docker engine that stops answering: a socket between an agent and the real one.
+//! A proxy between an agent and Docker that can simulate a hung daemon.
 
 use std::io::{Read, Write};
 use std::net::Shutdown;
@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::{Arc, Condvar, Mutex};
 use std::thread;
 
-/// A socket that passes everything on until it is told to hold it back.
+/// A Unix socket proxy that forwards all traffic unless it is stalled.
 pub(crate) struct Stall {
     gate: Arc<Gate>,
 }
@@ -19,12 +19,12 @@ struct Gate {
 }
 
 impl Stall {
-    /// Listens at a path; connections go on to `engine`.
+    /// Listens at `path` and forwards connections to `engine`.
     pub(crate) fn listen(path: &Path, engine: &'static str) -> Self {
-        let listener = UnixListener::bind(path).expect("a socket in a directory of the test's own");
+        let listener = UnixListener::bind(path).expect("bind proxy socket");
         let gate = Arc::new(Gate::default());
         let shared = Arc::clone(&gate);
-        // It ends with the test's process; the directory of its socket is gone before.
+        // The thread lives until the test process exits, after its socket's directory is removed.
         thread::spawn(move || {
             for client in listener.incoming().flatten() {
                 let gate = Arc::clone(&shared);
@@ -44,17 +44,17 @@ impl Stall {
         Self { gate }
     }
 
-    /// Holds everything back, or lets it pass again.
+    /// Stalls or resumes all traffic.
     pub(crate) fn hang(&self, on: bool) {
-        *self.gate.is_shut.lock().expect("no holder panics") = on;
+        *self.gate.is_shut.lock().expect("lock is not poisoned") = on;
         self.gate.opened.notify_all();
     }
 }
 
 impl Gate {
-    /// Waits until it is open.
+    /// Blocks until the gate is open.
     fn pass(&self) {
-        let is_shut = self.is_shut.lock().expect("no holder panics");
+        let is_shut = self.is_shut.lock().expect("lock is not poisoned");
         drop(self.opened.wait_while(is_shut, |it| *it));
     }
 }

@@ -1,44 +1,39 @@
-//! What a machine must have beside this repository, and what happens where it has it not.
+//! External tools that the tests need, and skipping tests when one is missing.
 
 use super::process::run;
 use std::io::Write as _;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// Something that `scripts/setup` provides.
+/// A tool that `scripts/setup` installs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Tool {
-    /// A Docker engine that answers.
+    /// A running Docker daemon.
     Docker,
-    /// Consul's program.
     Consul,
-    /// What a CI speaks HTTP with that has nothing else.
     Curl,
-    /// The DNS client.
     Dig,
-    /// Prometheus' program.
     Prometheus,
-    /// What checks Prometheus' rules, of the same package.
+    /// Prometheus's rule checker, from the same package.
     Promtool,
-    /// Python with the client `marathon`.
+    /// Python with the `marathon` client library.
     Python,
     /// A static busybox, for images with a shell.
     Busybox,
-    /// The browser.
     Chromium,
-    /// What runs the tests of the web UI.
+    /// Node.js, for the web UI tests.
     Node,
-    /// An identity provider, which Node runs.
+    /// An OIDC provider that runs on Node.js.
     Openid,
-    /// A registry of images.
+    /// An image registry.
     Registry,
-    /// A shipper of logs.
+    /// A log shipper.
     Rsyslog,
-    /// What gives a process another time.
+    /// libfaketime, which shifts a process's clock.
     Faketime,
 }
 
-/// Whether a test can run. If not it is reported as skipped; with `EKIDEN_E2E=require` it fails.
+/// Returns whether all tools are installed. If not, skips the test, or fails it with `EKIDEN_E2E=require`.
 #[track_caller]
 pub(crate) fn have(tools: &[Tool]) -> bool {
     let Some(missing) = tools.iter().find(|it| !it.is_here()) else { return true };
@@ -46,10 +41,10 @@ pub(crate) fn have(tools: &[Tool]) -> bool {
         Tool::Promtool => "prometheus".to_owned(),
         it => format!("{it:?}").to_lowercase(),
     };
-    skip(&format!("{group} is not here: run scripts/setup {group}"))
+    skip(&format!("{group} is not installed: run scripts/setup {group}"))
 }
 
-/// Reports a test as skipped for want of something; with `EKIDEN_E2E=require` it fails. Returns false.
+/// Reports a test as skipped and returns false. With `EKIDEN_E2E=require`, fails it instead.
 #[track_caller]
 pub(crate) fn skip(what: &str) -> bool {
     static SKIPPED: AtomicU32 = AtomicU32::new(0);
@@ -57,7 +52,7 @@ pub(crate) fn skip(what: &str) -> bool {
     assert!(!required, "{what}");
     let count = SKIPPED.fetch_add(1, Ordering::Relaxed) + 1;
     let test = std::thread::current().name().unwrap_or("a test").to_owned();
-    // Not `eprintln!`: that is kept from view while tests pass.
+    // Unlike `eprintln!`, this is shown when the test passes.
     let _ = writeln!(std::io::stderr(), "skipped: {what} ({test}; {count} skipped so far)");
     false
 }
@@ -71,9 +66,9 @@ impl Tool {
         }
     }
 
-    /// The program.
+    /// Returns the tool's path.
     pub(crate) fn path(self) -> PathBuf {
-        self.find().unwrap_or_else(|| panic!("{self:?} is not here"))
+        self.find().unwrap_or_else(|| panic!("{self:?} is not installed"))
     }
 
     fn find(self) -> Option<PathBuf> {
@@ -102,19 +97,19 @@ impl Tool {
     }
 }
 
-/// Where a tool's libraries are that was unpacked with them.
+/// Returns the library directory of a tool that was unpacked with its libraries.
 pub(crate) fn library_path(tool: Tool) -> String {
-    libraries(tool).unwrap_or_else(|| panic!("{tool:?} is not here")).display().to_string()
+    libraries(tool).unwrap_or_else(|| panic!("{tool:?} is not installed")).display().to_string()
 }
 
-/// `usr/lib/<the machine's name>` of what was unpacked.
+/// Finds `usr/lib/<target triple>` in the unpacked package.
 fn libraries(tool: Tool) -> Option<PathBuf> {
     let dir = cache().join(format!("{tool:?}").to_lowercase()).join("usr/lib");
     let mut found = std::fs::read_dir(dir).ok()?.flatten().map(|it| it.path());
     found.find(|it| it.to_string_lossy().ends_with("-linux-gnu"))
 }
 
-/// Where `scripts/setup` puts programs.
+/// Returns the directory that `scripts/setup` installs into.
 fn cache() -> PathBuf {
     let cache = std::env::var_os("XDG_CACHE_HOME").filter(|it| !it.is_empty()).map(PathBuf::from);
     let home = || PathBuf::from(std::env::var_os("HOME").unwrap_or_default()).join(".cache");

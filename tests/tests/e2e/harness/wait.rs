@@ -1,34 +1,34 @@
-//! Waiting for conditions, never for time.
+//! Polls for conditions, so that tests need no fixed sleeps.
 
 use std::fmt::Display;
 use std::time::{Duration, Instant};
 
-/// From one look to the next: short beside what is waited for, long beside what a look costs.
+/// The polling interval: short compared with the waits, long compared with one poll.
 const LOOK: Duration = Duration::from_millis(25);
 
-/// So many seconds.
 pub(crate) const fn seconds(n: u64) -> Duration {
     Duration::from_secs(n)
 }
 
-/// Looks until what is waited for is there, and returns it. `look` says in `Err` what it sees instead.
+/// Polls `look` until it returns `Ok`. Its `Err` describes the current state.
 ///
 /// # Panics
-/// When it is not there in time: with what was seen last.
+///
+/// Panics with the last error after `limit`.
 #[track_caller]
 pub(crate) fn eventually<T, E: Display>(what: &str, limit: Duration, look: impl FnMut() -> Result<T, E>) -> T {
     match within(limit, look) {
         Ok((found, _)) => found,
-        Err(seen) => panic!("not within {limit:?}: {what}; last seen: {seen}"),
+        Err(seen) => panic!("timed out after {limit:?} waiting for: {what}; last seen: {seen}"),
     }
 }
 
-/// The same, and how long it took.
+/// Like `eventually`, and also returns the elapsed time.
 #[track_caller]
 pub(crate) fn timed<T, E: Display>(what: &str, limit: Duration, look: impl FnMut() -> Result<T, E>) -> (T, Duration) {
     match within(limit, look) {
         Ok(found) => found,
-        Err(seen) => panic!("not within {limit:?}: {what}; last seen: {seen}"),
+        Err(seen) => panic!("timed out after {limit:?} waiting for: {what}; last seen: {seen}"),
     }
 }
 
@@ -43,9 +43,9 @@ fn within<T, E>(limit: Duration, mut look: impl FnMut() -> Result<T, E>) -> Resu
     }
 }
 
-/// Prints a figure that people want to see, also when the test passes.
+/// Prints a measurement, even if the test passes.
 pub(crate) fn figure(what: &str, value: impl Display) {
     use std::io::Write as _;
-    // Not `eprintln!`: that is kept from view while tests pass.
+    // Unlike `eprintln!`, this is shown when the test passes.
     let _ = writeln!(std::io::stderr(), "e2e: {what}: {value}");
 }

@@ -1,4 +1,4 @@
-//! A cluster of separate processes, as an operator starts them: by configuration files.
+//! A cluster of separate processes, started from configuration files as in production.
 
 use super::app::web;
 use super::cluster::Cluster;
@@ -13,46 +13,46 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// A member's process.
+/// A server process.
 pub(crate) struct Member {
     pub(crate) process: Process,
     pub(crate) cluster: Cluster,
     config: String,
 }
 
-/// So many members, and agents.
+/// A cluster of `N` servers and any number of agents.
 pub(crate) struct World<const N: usize> {
     pub(crate) members: [Member; N],
     pub(crate) agents: Vec<Process>,
-    /// The name and the configuration of each agent.
+    /// Each agent's name and config file.
     agents_by: Vec<(String, String)>,
     links: [u16; N],
-    /// What processes are started from now on.
+    /// The binary for newly started processes.
     program: PathBuf,
-    /// The wall clock that they see.
+    /// The wall clock for newly started processes.
     clock: Clock,
     pub(crate) id: String,
     pub(crate) scratch: Scratch,
 }
 
 impl<const N: usize> World<N> {
-    /// Founds a cluster as an operator does: the first member invites the others. Waits for no leader.
+    /// Bootstraps the first server and joins the others with join tokens. Does not wait for a leader.
     pub(crate) fn start() -> Self {
         Self::reached_at(IpAddr::from([127, 0, 0, 1]))
     }
 
-    /// The same, where users reach the members at this address of the machine.
+    /// Like `start`, with the API listening on `host`.
     pub(crate) fn reached_at(host: IpAddr) -> Self {
         Self::set_up(host, "")
     }
 
-    /// Founds a cluster of the program that is to be replaced: the one that `EKIDEN_BEFORE` names.
+    /// Starts a cluster from the pre-upgrade binary that `EKIDEN_BEFORE` names.
     pub(crate) fn before_an_upgrade() -> Self {
         let program = std::env::var_os("EKIDEN_BEFORE").map_or_else(ekiden, PathBuf::from);
         Self::of(program, IpAddr::from([127, 0, 0, 1]), "")
     }
 
-    /// The same, with further sections in each member's file.
+    /// Like `reached_at`, with extra sections in each server's config file.
     pub(crate) fn set_up(host: IpAddr, sections: &str) -> Self {
         Self::of(ekiden(), host, sections)
     }
@@ -65,7 +65,7 @@ impl<const N: usize> World<N> {
         for (n, (http, link)) in https.iter().zip(links).enumerate() {
             let id = n + 1;
             write!(list, "\n[[members]]\nid = {id}\nlink = \"127.0.0.1:{link}\"\nhttp = \"{host}:{http}\"\n")
-                .expect("a String takes all");
+                .expect("writing to a String cannot fail");
         }
         let members = std::array::from_fn(|n| {
             let (id, http, link) = (n + 1, https[n], links[n]);
@@ -79,7 +79,7 @@ impl<const N: usize> World<N> {
             let cluster = Cluster { http: SocketAddr::from((host, http)) };
             if id == 1 {
                 does(clock, &["server", "init", "--data-dir", &data.display().to_string()])
-                    .expect("a cluster is founded");
+                    .expect("bootstrap the cluster");
             } else {
                 joins(clock, &scratch.path("member-1"), links[0], &["member", "--id", &id.to_string()], &data);
             }
@@ -92,7 +92,7 @@ impl<const N: usize> World<N> {
         Self { members, agents: Vec::new(), agents_by: Vec::new(), links, program, clock, id: String::new(), scratch }
     }
 
-    /// Starts an agent on this machine's engine, with ports of its own and with further settings.
+    /// Starts an agent on the host's Docker daemon, with its own port range and extra settings.
     pub(crate) fn agent(&mut self, name: &str, node: &str, settings: &str) {
         let servers: Vec<String> = self.links.iter().map(|it| format!("\"127.0.0.1:{it}\"")).collect();
         let (first, last) = port_range();
@@ -101,7 +101,7 @@ impl<const N: usize> World<N> {
             joins(self.clock, &self.scratch.path("member-1"), self.links[0], &["agent"], &dir);
         }
         let (data_dir, servers) = (dir.display().to_string(), servers.join(", "));
-        // However full the disk is on which this is tried; an earlier program does not look.
+        // Ignore how full the test host's disk is. Older binaries do not have this check.
         let docker = if settings.contains("[docker]") || self.program != ekiden() {
             ""
         } else {
@@ -116,7 +116,7 @@ impl<const N: usize> World<N> {
         self.agents_by.push((name.to_owned(), config));
     }
 
-    /// Waits until so many nodes take instances.
+    /// Waits until `n` nodes are ready.
     pub(crate) fn has_nodes(&mut self, n: usize) {
         let Self { members, agents, .. } = self;
         let first = members[0].cluster;
@@ -125,18 +125,18 @@ impl<const N: usize> World<N> {
             members.chain(agents.iter_mut()).for_each(Process::check);
         });
         for it in &self.members {
-            eventually("each member answers", seconds(20), || http::get(it.cluster.http, "/ping"));
+            eventually("every server responds", seconds(20), || http::get(it.cluster.http, "/ping"));
         }
-        eventually("the nodes are there", seconds(20), || {
+        eventually("the nodes are ready", seconds(20), || {
             let nodes = self.members[0].cluster.get("/v3/nodes");
             let ready = nodes["nodes"].as_array().into_iter().flatten().filter(|it| it["status"] == "ready").count();
             if ready == n { Ok(()) } else { Err(nodes) }
         });
     }
 
-    /// Which member leads, by what the members say themselves.
+    /// Returns the index of the leader, according to the servers' metrics.
     pub(crate) fn leader(&self) -> usize {
-        eventually("one member leads", seconds(20), || {
+        eventually("exactly one server is the leader", seconds(20), || {
             let leads = self.members.each_ref().map(|it| it.cluster.metric("ekiden_raft_leading") == 1);
             match leads.iter().filter(|it| **it).count() {
                 1 => leads.iter().position(|it| *it).ok_or(leads),
@@ -146,15 +146,15 @@ impl<const N: usize> World<N> {
         })
     }
 
-    /// How long it takes from now until the others accept a write; then it is there.
+    /// Creates an app through the servers other than `dead`, and returns how long that took.
     pub(crate) fn accepts_a_write(&self, dead: usize, app: &str) -> Duration {
         let body = web(app, 0).to_string();
         let mut n = dead;
         let ((), took) = timed("a write is accepted", seconds(20), || {
-            // As a client with a list of members does: one after the other.
+            // Try the servers in turn, like a client with a server list.
             n = if (n + 1) % N == dead { (n + 2) % N } else { (n + 1) % N };
             match http::send(self.members[n].cluster.http, "POST", "/v2/apps", body.as_bytes()) {
-                // Whether an unanswered write was done is not known; the answer to the next one says so.
+                // 409 means that an earlier attempt succeeded without a response.
                 Ok(answer) if matches!(answer.status, 201 | 409) => Ok(()),
                 Ok(answer) => Err(answer.to_string()),
                 Err(error) => Err(error.to_string()),
@@ -163,7 +163,7 @@ impl<const N: usize> World<N> {
         took
     }
 
-    /// Starts all processes anew, with wall clocks that are ahead by so much, such as `1h`. The engine's is as it was.
+    /// Restarts all processes with their wall clocks ahead by `by`, such as `1h`. Docker's clock is unchanged.
     pub(crate) fn goes_on_later(&mut self, by: &'static str) {
         self.clock = Clock::Ahead(by);
         self.agents.iter_mut().for_each(Process::kill_hard);
@@ -174,7 +174,7 @@ impl<const N: usize> World<N> {
         self.agents = self.agents_by.iter().map(|(name, config)| self.launch(name, "agent", config)).collect();
     }
 
-    /// One more member, which joins while the cluster runs.
+    /// Joins another server to the running cluster.
     pub(crate) fn another_member(&self, name: &str) -> (Process, Cluster) {
         let ([http, link], data) = (free_ports(), self.scratch.path(name));
         joins(self.clock, &self.scratch.path("member-1"), self.links[0], &["member"], &data);
@@ -188,22 +188,22 @@ impl<const N: usize> World<N> {
         (self.launch(name, "server", &config), cluster)
     }
 
-    /// Kills an agent and starts it anew.
+    /// Kills and restarts an agent.
     pub(crate) fn restart_agent(&mut self, n: usize) {
         let (name, config) = &self.agents_by[n];
         self.agents[n].kill_hard();
         self.agents[n] = self.launch(name, "agent", config);
     }
 
-    /// Has an agent's machine join anew, as the node that it is, and starts the agent anew.
+    /// Rejoins an agent under its existing node id with a new join token, and restarts it.
     pub(crate) fn invite_again(&mut self, n: usize) {
         let dir = self.scratch.path(&self.agents_by[n].0);
-        let node_id = std::fs::read_to_string(dir.join("id")).expect("it was a node");
+        let node_id = std::fs::read_to_string(dir.join("id")).expect("read node id");
         joins(self.clock, &self.scratch.path("member-1"), self.links[0], &["agent", "--node-id", node_id.trim()], &dir);
         self.restart_agent(n);
     }
 
-    /// Ends a member as an operator does, and starts it with the new program, or with the one before.
+    /// Stops a server gracefully and restarts it with the new or the old binary.
     pub(crate) fn upgrade_member(&mut self, n: usize, is_new: bool) {
         let status = self.members[n].process.terminate(seconds(10));
         assert!(status.success(), "{status}: {}", self.members[n].process.said());
@@ -215,7 +215,7 @@ impl<const N: usize> World<N> {
         self.program = before;
     }
 
-    /// The same for an agent, with the new program.
+    /// Stops an agent gracefully and restarts it with the new binary.
     pub(crate) fn upgrade_agent(&mut self, n: usize) {
         let status = self.agents[n].terminate(seconds(10));
         assert!(status.success(), "{status}: {}", self.agents[n].said());
@@ -223,8 +223,7 @@ impl<const N: usize> World<N> {
         self.restart_agent(n);
     }
 
-    /// Loses all members with their disks, and brings the cluster back from a snapshot, as an operator does: on the machine of
-    /// the first one, with the copy of the keys that was made long before.
+    /// Destroys all servers and their data, then restores the first from a snapshot and an earlier backup of the keys.
     pub(crate) fn restore(&mut self, snapshot: &Path) {
         let (keys, data_dir) =
             (self.scratch.path("ekiden-keys.tar").display().to_string(), self.scratch.path("member-1"));
@@ -232,19 +231,19 @@ impl<const N: usize> World<N> {
         says("tar", &["-C", &any, "-cf", &keys, "secret-keys", "identity/authority.pem"]);
         for (n, member) in self.members.iter_mut().enumerate() {
             member.process.kill_hard();
-            std::fs::remove_dir_all(self.scratch.path(&format!("member-{}", n + 1))).expect("it had a disk");
+            std::fs::remove_dir_all(self.scratch.path(&format!("member-{}", n + 1))).expect("remove data directory");
         }
-        std::fs::create_dir(&data_dir).expect("a new disk");
+        std::fs::create_dir(&data_dir).expect("create data directory");
         let dir = data_dir.display().to_string();
         let restore = ["server", "restore", &snapshot.display().to_string(), "--data-dir", &dir];
-        let refused = does(self.clock, &restore).expect_err("the keys are not there");
+        let refused = does(self.clock, &restore).expect_err("restore fails without the keys");
         assert!(refused.contains("nothing was restored") && refused.contains("tar -C"), "{refused}");
         says("tar", &["-C", &dir, "-xf", &keys]);
         does(self.clock, &restore).expect("the cluster is restored");
-        // The list of those who founded it is out of date, and so is the number.
-        let config = std::fs::read_to_string(&self.members[0].config).expect("its configuration");
+        // The bootstrap server list and the server id are out of date.
+        let config = std::fs::read_to_string(&self.members[0].config).expect("read config");
         let config = config.replace("\nid = 1\n", "\n").split("\n[[members]]").next().unwrap_or_default().to_owned();
-        std::fs::write(&self.members[0].config, config).expect("another configuration");
+        std::fs::write(&self.members[0].config, config).expect("write config");
         self.start_again(0);
     }
 
@@ -253,7 +252,7 @@ impl<const N: usize> World<N> {
         let process = self.launch(&name, "server", &self.members[n].config);
         self.members[n].process = process;
         let cluster = self.members[n].cluster;
-        eventually("the member answers", seconds(20), || match http::get(cluster.http, "/v2/info") {
+        eventually("the server responds", seconds(20), || match http::get(cluster.http, "/v2/info") {
             Ok(answer) if answer.json()["elected"] == true => Ok(()),
             Ok(answer) => Err(answer.to_string()),
             Err(error) => Err(error.to_string()),
@@ -265,16 +264,16 @@ impl<const N: usize> World<N> {
     }
 }
 
-/// A wall clock.
+/// The wall clock that a process sees.
 #[derive(Clone, Copy)]
 enum Clock {
     Right,
-    /// By so much, as libfaketime writes it: `1h`, `20d`.
+    /// An offset in libfaketime's format, such as `1h` or `20d`.
     Ahead(&'static str),
 }
 
 impl Clock {
-    /// Has `start` start a program that sees it.
+    /// Calls `start` with a command line that runs the program under this clock.
     fn shown_to<T>(self, program: &Path, args: &[&str], start: impl FnOnce(&Path, &[&str]) -> T) -> T {
         let Self::Ahead(by) = self else { return start(program, args) };
         let (library, by) = (format!("LD_PRELOAD={}", Tool::Faketime.path().display()), format!("FAKETIME=+{by}"));
@@ -283,18 +282,18 @@ impl Clock {
     }
 }
 
-/// Has a new machine join with an invitation, as soon as the member that made it answers.
+/// Joins a new host with a join token, retrying until the issuing server responds.
 fn joins(clock: Clock, member: &Path, link: u16, who: &[&str], data_dir: &Path) {
     let (member, data_dir) = (member.display().to_string(), data_dir.display().to_string());
     let address = format!("127.0.0.1:{link}");
-    eventually("a new machine joins", seconds(20), || {
+    eventually("the new host joins", seconds(20), || {
         let line = does(clock, &[&["server", "invite", "--data-dir", &member, "--address", &address], who].concat())?;
         let words: Vec<&str> = line.split_whitespace().skip(1).chain(["--data-dir", &data_dir]).collect();
         does(clock, &words)
     });
 }
 
-/// What a command of this machine prints, or why it fails.
+/// Runs a local `ekiden` command. Returns its stdout, or its stderr on failure.
 fn does(clock: Clock, args: &[&str]) -> Result<String, String> {
     let output = clock.shown_to(&ekiden(), args, |program, args| run(program, args));
     let text = |it: &[u8]| String::from_utf8_lossy(it).into_owned();

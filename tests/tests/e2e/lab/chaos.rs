@@ -1,9 +1,9 @@
-//! The machines are broken again and again: `make chaos MINUTES=5 SEED=1`, or `FAULTS=Blackout` for one kind alone.
+//! Chaos test: `make chaos MINUTES=5 SEED=1`, with `FAULTS=Blackout` for a single kind of fault.
 //!
-//! Some apps are changed all the time, each by one writer who remembers what was acknowledged; others are only there.
-//! Others read them, at any member: all of it together must be linearizable. Somebody asks Consul for apps, and then them.
-//! After each round all is healed, and within a while everything must be as wanted: in the state of every member, on every
-//! engine, and in Consul. And no container has ended that had no reason to.
+//! Some apps are changed continuously, each by one writer that tracks acknowledgements, while readers query any server.
+//! The combined history must be linearizable. Other apps stay unchanged, and a client calls them through Consul. After
+//! each round the faults are healed, and every server, Docker daemon and Consul must converge. No container may have
+//! exited without a reason.
 
 use super::faults::{Dice, Fault};
 use super::witness::Witness;
@@ -21,41 +21,41 @@ use std::thread;
 use std::time::{Duration, Instant};
 use tests::histories::{App, History, Op, Told};
 
-/// Apps that are changed.
+/// The apps that writers change.
 const CHANGED: [&str; 5] = ["/chaos/a", "/chaos/b", "/chaos/c", "/chaos/d", COMES_AND_GOES];
 
-/// The one of them that is deleted, too.
+/// The app that is also deleted and recreated.
 const COMES_AND_GOES: &str = "/chaos/e";
 
-/// Apps that nobody changes, of three instances each.
+/// The number of unchanged apps, with three instances each.
 const N_QUIET: u64 = 16;
 
-/// After a round all is as wanted in this time. One that takes longer fails the run at its end: the others still tell.
+/// The convergence target. A slower round fails the test at the end, so that the remaining rounds still run.
 const HEALS_WITHIN: Duration = seconds(60);
 
-/// What is not as wanted after so long never will be.
+/// The hard limit for convergence.
 const GIVEN_UP_AFTER: Duration = seconds(240);
 
-/// What takes longer is told.
+/// After this time, the reason for not converging is printed.
 const TOLD_AFTER: Duration = seconds(30);
 
-/// What was asked of the apps in a round, and answered.
+/// The operations of one round.
 type Heard = Mutex<History>;
 
 fn lock(heard: &Heard) -> MutexGuard<'_, History> {
-    heard.lock().expect("nobody panics with it")
+    heard.lock().expect("lock is not poisoned")
 }
 
-/// So many changes that nobody answered may still come, at most: what was sent before a cable was pulled arrives when it is
-/// back, though who sent it has given up.
+/// The maximum number of timed-out writes that may still apply. A request sent before a partition can arrive after it
+/// heals.
 const N_LATE: usize = 8;
 
-/// Who changes an app, alone.
+/// The only writer of one app.
 struct Writer {
     app: &'static str,
     tried: AtomicU64,
     acknowledged: AtomicU64,
-    /// The last changes that nobody answered.
+    /// The most recent writes with an unknown outcome.
     late: Mutex<VecDeque<Op>>,
 }
 
@@ -72,7 +72,7 @@ impl Writer {
             }
             let (mut op, mut method) = (Op::Put { mark: n.to_string(), instances }, "PUT");
             if self.app == COMES_AND_GOES {
-                // There may be none that could be changed.
+                // The app may not exist, so send a full definition.
                 (instances, change) = (Some(3), with(web(self.app, 3), change));
                 (op, method) = match dice.roll(3) {
                     0 => (Op::Remove, "DELETE"),
@@ -82,7 +82,7 @@ impl Writer {
             if let Some(instances) = instances {
                 change["instances"] = json!(instances);
             }
-            // Each attempt is a change of its own: one that nobody answered may be carried out yet.
+            // Each attempt is a separate operation, because one that timed out may still apply.
             let (path, body) = (format!("/v2/apps{}?force=true", self.app), change.to_string());
             let body = if method == "DELETE" { "" } else { &body };
             let is_done = lab.members.iter().any(|member| {
@@ -111,26 +111,26 @@ impl Writer {
     }
 
     fn late(&self) -> MutexGuard<'_, VecDeque<Op>> {
-        self.late.lock().expect("nobody panics with it")
+        self.late.lock().expect("lock is not poisoned")
     }
 
-    /// What is there is the last change that was acknowledged, or one of which nobody heard.
+    /// Asserts that the app has the last acknowledged change, or one with an unknown outcome.
     fn check(&self, lab: &Lab) {
         let app = match read(lab.members[0], self.app) {
             Told::Is(app) => app,
-            // Whether it may be is for the history to say.
+            // The linearizability check decides whether this is valid.
             Told::NoApp if self.app == COMES_AND_GOES => return,
-            other => panic!("LOST: of {} is told {other:?}", self.app),
+            other => panic!("LOST: reading {} returned {other:?}", self.app),
         };
-        let revision: u64 = app.mark.as_deref().unwrap_or_default().parse().expect("a number of ours");
+        let revision: u64 = app.mark.as_deref().unwrap_or_default().parse().expect("a numeric revision");
         let (acknowledged, tried) = (self.acknowledged.load(Ordering::Relaxed), self.tried.load(Ordering::Relaxed));
         let is_late = self.late().iter().any(|it| matches!(it, Op::Put { mark, .. } if *mark == revision.to_string()));
         let is_it = is_late || (acknowledged..=tried).contains(&revision);
-        assert!(is_it, "LOST: {acknowledged} was acknowledged; there is {app:?}");
+        assert!(is_it, "LOST: {acknowledged} was acknowledged, but the app is {app:?}");
     }
 }
 
-/// What a member tells of an app.
+/// Reads an app from one server.
 fn read(member: Cluster, app: &str) -> Told {
     let answer = match http::get(member.http, &format!("/v2/apps{app}")) {
         Ok(it) if it.status == 200 => it.json(),
@@ -143,7 +143,7 @@ fn read(member: Cluster, app: &str) -> Told {
     Told::Is(App { mark: of(&it["labels"]["revision"]), instances, version: of(&it["version"]) })
 }
 
-/// Who reads apps that are changed, at any member.
+/// Reads the changing apps from random servers until the round ends.
 fn look(lab: &Lab, heard: &Heard, over: &AtomicBool, mut dice: Dice) {
     while !over.load(Ordering::Relaxed) {
         let app = CHANGED[dice.roll(CHANGED.len() as u64) as usize];
@@ -154,11 +154,11 @@ fn look(lab: &Lab, heard: &Heard, over: &AtomicBool, mut dice: Dice) {
     }
 }
 
-/// Who asks Consul where apps are, and then goes there.
+/// A client that looks apps up in Consul and calls them.
 #[derive(Default)]
 struct Visitor {
     answered: AtomicU64,
-    /// Nobody was named, or who was named did not answer: to be expected while things break.
+    /// Lookups with no result or no response, which are expected during faults.
     in_vain: AtomicU64,
 }
 
@@ -175,14 +175,15 @@ impl Visitor {
                     self.answered.fetch_add(1, Ordering::Relaxed);
                 }
                 Some(Ok(answer)) if answer.status == 200 => {
-                    // A Consul that starts tells of the past while it replays its log. What it has now is ours to answer for.
+                    // A restarting Consul serves stale data while it replays its log. Only its current data is Ekiden's
+                    // responsibility.
                     let replays = faults.iter().any(|it| it.restarts_consul_of(asked));
                     let now = (1..=N).find_map(|it| named_as(it, app, "consistent").ok()).unwrap_or_default();
                     assert!(
                         replays && one.is_none_or(|it| !now.contains(it)),
-                        "another one than {app} answers at {one:?}: {answer}"
+                        "an app other than {app} responds at {one:?}: {answer}"
                     );
-                    figure("a stale answer of Consul led to another app", format!("{app} at {one:?}"));
+                    figure("a stale Consul response pointed to another app", format!("{app} at {one:?}"));
                     self.in_vain.fetch_add(1, Ordering::Relaxed);
                 }
                 _ => _ = self.in_vain.fetch_add(1, Ordering::Relaxed),
@@ -192,23 +193,23 @@ impl Visitor {
     }
 }
 
-/// Members that have applied as much know the same: all of it, not only what `/v2` shows.
+/// Asserts that servers at the same index have identical state, including what `/v2` does not show.
 fn compare_states(lab: &Lab) {
     let state_of = |member: &Cluster| {
         let answer = http::get(member.http, "/v3/snapshot").map_err(|it| it.to_string())?;
         control::snapshot::read(&answer.body).map(|it| it.state).map_err(|it| format!("{}: {it}", answer.status))
     };
-    let states = eventually("all members have applied as much", HEALS_WITHIN, || {
+    let states = eventually("all servers reach the same index", HEALS_WITHIN, || {
         let states = lab.members.iter().map(state_of).collect::<Result<Vec<_>, _>>()?;
         let indexes: Vec<u64> = states.iter().map(State::index).collect();
         if indexes.iter().all(|it| *it == indexes[0]) { Ok(states) } else { Err(format!("{indexes:?}")) }
     });
     for (n, state) in (1..).zip(&states) {
-        assert_eq!(*state, states[0], "member {n} has another state at {} than member 1", state.index());
+        assert_eq!(*state, states[0], "server {n} differs from server 1 at index {}", state.index());
     }
 }
 
-/// What breaks in one round: no machine twice.
+/// Draws the faults of one round, at most one per host.
 fn draw(dice: &mut Dice, only: Option<&str>) -> Vec<Fault> {
     let mut faults: Vec<Fault> = Vec::new();
     let n = if only.is_some() { 1 } else { 1 + dice.roll(3) as usize };
@@ -227,8 +228,8 @@ fn draw(dice: &mut Dice, only: Option<&str>) -> Vec<Fault> {
 }
 
 #[test]
-#[ignore = "breaks machines that it needs first: make chaos MINUTES=5"]
-fn whatever_breaks_all_is_as_wanted_again_and_nothing_acknowledged_is_lost() {
+#[ignore = "needs the lab hosts and disrupts them: make chaos MINUTES=5"]
+fn converges_after_faults_without_losing_writes() {
     if !have(&[Tool::Docker, Tool::Consul, Tool::Faketime]) {
         return;
     }
@@ -244,13 +245,13 @@ fn whatever_breaks_all_is_as_wanted_again_and_nothing_acknowledged_is_lost() {
     });
     for app in CHANGED {
         let app = with(web(app, 3), json!({ "labels": { "revision": "0" } }));
-        lab.ask("POST", "/v2/apps", &app).expect("it is taken");
+        lab.ask("POST", "/v2/apps", &app).expect("the app is accepted");
     }
     let quiet: Vec<String> = (1..=number("QUIET", N_QUIET)).map(|it| format!("/quiet/{it}")).collect();
     for app in &quiet {
-        lab.ask("POST", "/v2/apps", &web(app, 3)).expect("it is taken");
+        lab.ask("POST", "/v2/apps", &web(app, 3)).expect("the app is accepted");
     }
-    eventually("all is as wanted before anything breaks", GIVEN_UP_AFTER, || lab.trouble());
+    eventually("the cluster converges before the first fault", GIVEN_UP_AFTER, || lab.trouble());
 
     let (mut dice, began, mut n_rounds, mut longest) = (Dice(seed), Instant::now(), 0, Duration::ZERO);
     let (mut n_writes, mut n_reads, mut n_spared) = (0, 0, 0);
@@ -271,7 +272,7 @@ fn whatever_breaks_all_is_as_wanted_again_and_nothing_acknowledged_is_lost() {
             writer.late().iter().for_each(|it| _ = lock(&heard).call(writer.app, it.clone()));
         }
         thread::scope(|scope| {
-            // Also where this panics: nobody would wait for those who never end.
+            // Stop the threads on a panic too, or the scope would wait forever.
             let _ends = Ends(&over);
             let (lab, heard, over, quiet, faults) = (&lab, &heard, &over, &quiet, &faults);
             for writer in &writers {
@@ -291,13 +292,13 @@ fn whatever_breaks_all_is_as_wanted_again_and_nothing_acknowledged_is_lost() {
             faults.iter().rev().for_each(|it| it.end());
         });
         let (healing, mut is_told) = (Instant::now(), false);
-        let ((), took) = timed("all is as wanted again", GIVEN_UP_AFTER, || {
+        let ((), took) = timed("the cluster converges again", GIVEN_UP_AFTER, || {
             let trouble = lab.trouble();
             if let Err(trouble) = &trouble
                 && healing.elapsed() > TOLD_AFTER
                 && !std::mem::replace(&mut is_told, true)
             {
-                figure("not as wanted after a while", trouble);
+                figure("not converged yet", trouble);
             }
             trouble
         });
@@ -305,23 +306,23 @@ fn whatever_breaks_all_is_as_wanted_again_and_nothing_acknowledged_is_lost() {
         for writer in &writers {
             writer.check(&lab);
         }
-        n_spared += witness.judge(&lab, &faults, &quiet).unwrap_or_else(|it| panic!("the engines say: {it}"));
+        n_spared += witness.judge(&lab, &faults, &quiet).unwrap_or_else(|it| panic!("unexpected container events: {it}"));
         let history = lock(&heard).check().unwrap_or_else(|it| panic!("not linearizable: {it}"));
         (n_writes, n_reads) = (n_writes + history.writes, n_reads + history.reads);
         let seen = format!("{} writes and {} reads were linearizable", history.writes, history.reads);
-        figure("all as wanted after", format!("{took:.1?}; nothing acknowledged is lost; {seen}"));
+        figure("converged after", format!("{took:.1?}; no acknowledged write was lost; {seen}"));
         longest = longest.max(took);
         for fault in faults {
             *kinds.entry(fault.kind()).or_default() += 1;
         }
     }
     let (answered, in_vain) = (visitor.answered.load(Ordering::Relaxed), visitor.in_vain.load(Ordering::Relaxed));
-    figure("rounds", format!("{n_rounds}; healed after {longest:.1?} at most; faults: {kinds:?}"));
-    figure("containers that had no reason to end in a round, and did not", n_spared);
+    figure("rounds", format!("{n_rounds}; slowest recovery {longest:.1?}; faults: {kinds:?}"));
+    figure("containers verified to have survived a round", n_spared);
     figure("linearizable", format!("{n_writes} writes and {n_reads} reads"));
     figure(
-        "who asked Consul was answered",
-        format!("{answered} times, and {in_vain} times not, while things were broken"),
+        "requests through Consul during faults",
+        format!("{answered} succeeded, {in_vain} failed"),
     );
-    assert!(longest <= HEALS_WITHIN, "a round took {longest:.1?} to heal, and {HEALS_WITHIN:?} are promised");
+    assert!(longest <= HEALS_WITHIN, "a round took {longest:.1?} to recover; the limit is {HEALS_WITHIN:?}");
 }

@@ -1,7 +1,7 @@
-//! How long it takes until somebody else serves: `make failover`.
+//! Measures failover time: `make failover`.
 //!
-//! A machine with twenty instances is without power; later a leader is killed, without power, still, or cut off.
-//! Docker Swarm does the first on the same machines, before the cluster is formed.
+//! A host with twenty instances loses power. Then the leader is killed, powered off, frozen or partitioned. Docker
+//! Swarm runs the first scenario on the same hosts, before the cluster is formed.
 
 use super::{Lab, N, address, does, follow, web};
 use crate::harness::cluster::text;
@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 const N_INSTANCES: usize = 20;
 
-/// How long it takes from when a machine is hit until all is as wanted.
+/// Runs a lab command and returns the time until `look` succeeds.
 fn after<T, E: Display>(verb: &str, what: &str, look: impl FnMut() -> Result<T, E>) -> Duration {
     thread::scope(|scope| {
         let began = Instant::now();
@@ -39,7 +39,7 @@ fn rounds() -> u64 {
     std::env::var("ROUNDS").ok().and_then(|it| it.parse().ok()).unwrap_or(10)
 }
 
-/// All instances are on one machine, which loses its power: until as many others are healthy and named by Consul.
+/// Powers off the host that runs all instances. Returns the time until the replacements are healthy and in Consul.
 fn node_without_power(lab: &Lab, round: u64) -> Duration {
     let (victim, app) = (1 + round % N, "/failover");
     let cordon = |it: u64, on: bool| {
@@ -47,7 +47,7 @@ fn node_without_power(lab: &Lab, round: u64) -> Duration {
         lab.ask(method, &format!("/v3/nodes/machine-{it}/cordon"), &json!({})).expect("a cordon")
     };
     (1..=N).filter(|it| *it != victim).for_each(|it| drop(cordon(it, true)));
-    lab.ask("POST", "/v2/apps", &web(app, N_INSTANCES as u32)).expect("it is taken");
+    lab.ask("POST", "/v2/apps", &web(app, N_INSTANCES as u32)).expect("the app is accepted");
     let (here, witness) = (address(victim, 0).ip().to_string(), 1 + victim % N);
     let mut named = follow(witness, app);
     let mut all_served = |elsewhere: bool| {
@@ -55,31 +55,31 @@ fn node_without_power(lab: &Lab, round: u64) -> Duration {
         let there = named.iter().filter(|it| (it.0 != here) == elsewhere).count();
         if there == N_INSTANCES && named.len() == N_INSTANCES { Ok(()) } else { Err(format!("{named:?}")) }
     };
-    eventually("all instances are there", seconds(60), || all_served(false));
+    eventually("all instances are running", seconds(60), || all_served(false));
     (1..=N).filter(|it| *it != victim).for_each(|it| drop(cordon(it, false)));
-    // Twenty starts leave a machine without processor time for a while, and one that was just overloaded is waited for.
+    // Twenty starts overload the host, and a recently overloaded node gets a longer timeout.
     thread::sleep(seconds(65));
-    let leads = if leader(lab) == victim { ", whose member leads," } else { "" };
-    let took = after(&format!("off {victim}"), "others serve", || all_served(true));
-    figure(&format!("machine {victim}{leads} is without power, until others serve"), format!("{took:.2?}"));
+    let leads = if leader(lab) == victim { " (the leader)" } else { "" };
+    let took = after(&format!("off {victim}"), "the replacements are healthy", || all_served(true));
+    figure(&format!("failover after powering off host {victim}{leads}"), format!("{took:.2?}"));
     for it in (1..=N).filter(|it| *it != victim) {
         let said = std::fs::read_to_string(format!("{}/agent.log", lab.own(it))).expect("an agent's log");
         let last = said.lines().rfind(|it| it.contains("taken in by the leader")).unwrap_or_default();
-        assert!(last.ends_with("relayed=false"), "machine {it} can reach the leader, and takes a detour: {last}");
+        assert!(last.ends_with("relayed=false"), "host {it} uses a relay although it can reach the leader: {last}");
     }
-    eventually("what it left in Consul is gone", seconds(60), || {
+    eventually("the stale Consul entries are gone", seconds(60), || {
         let left = http::get(address(witness, 8500), &format!("/v1/catalog/node/machine-{victim}"))?.json();
         let is_ours = |it: &Value| it["Service"] == "failover";
         let n = left["Services"].as_object().into_iter().flatten().filter(|it| is_ours(it.1)).count();
         if n == 0 { Ok(()) } else { Err(std::io::Error::other(format!("{n} entries"))) }
     });
     does(&format!("on {victim}"));
-    lab.ask("DELETE", &format!("/v2/apps{app}"), &Value::Null).expect("it goes");
+    lab.ask("DELETE", &format!("/v2/apps{app}"), &Value::Null).expect("the app is removed");
     eventually("nothing is left", seconds(60), || lab.trouble());
     took
 }
 
-/// The machine whose member leads.
+/// Returns the host that runs the leader.
 pub(super) fn leader(lab: &Lab) -> u64 {
     eventually("there is a leader", seconds(30), || {
         let said = lab.ask("GET", "/v2/leader", &Value::Null)?;
@@ -88,7 +88,7 @@ pub(super) fn leader(lab: &Lab) -> u64 {
     })
 }
 
-/// The leader fails: the longest time between two changes that are acknowledged to somebody who talks to another member.
+/// Fails the leader. Returns the longest gap between acknowledged writes through another server.
 fn leader_lost(lab: &Lab, verb: &str, back: &str) -> Duration {
     let leader = leader(lab);
     let other = lab.members[(leader % N) as usize];
@@ -107,51 +107,51 @@ fn leader_lost(lab: &Lab, verb: &str, back: &str) -> Duration {
                     break;
                 }
             }
-            assert!(last.elapsed() < seconds(60), "no change is taken any more");
+            assert!(last.elapsed() < seconds(60), "writes are no longer accepted");
             thread::sleep(Duration::from_millis(10));
         }
     });
     if !back.is_empty() {
         does(&back.replace('@', &leader.to_string()));
     }
-    eventually("all is well again", seconds(60), || lab.trouble());
+    eventually("the cluster converges again", seconds(60), || lab.trouble());
     longest
 }
 
 #[test]
-#[ignore = "breaks machines that it needs first: make failover"]
-fn somebody_else_serves_soon() {
+#[ignore = "needs the lab hosts and disrupts them: make failover"]
+fn measures_failover_time() {
     if !have(&[Tool::Docker, Tool::Consul, Tool::Faketime]) {
         return;
     }
     let lab = Lab::form();
     report(
-        "a node with 20 instances is without power, until others are healthy and in DNS",
+        "power loss of a node with 20 instances, until replacements are healthy and in DNS",
         (0..rounds()).map(|it| node_without_power(&lab, it)).collect(),
     );
-    lab.ask("POST", "/v2/apps", &web("/calm", 0)).expect("it is taken");
+    lab.ask("POST", "/v2/apps", &web("/calm", 0)).expect("the app is accepted");
     for (what, verb, back) in [
         ("killed", "in @ pkill -KILL -f ekiden.server", ""),
-        ("without power", "off @", "on @"),
-        ("still", "freeze @", "thaw @"),
-        ("cut off", "cut @", "heal @"),
+        ("powered off", "off @", "on @"),
+        ("frozen", "freeze @", "thaw @"),
+        ("partitioned", "cut @", "heal @"),
     ] {
         let all = (0..rounds()).map(|_| leader_lost(&lab, verb, back)).collect();
-        report(&format!("a leader is {what}, the longest time between two changes through another member"), all);
+        report(&format!("leader {what}: longest gap between writes through another server"), all);
     }
 }
 
-/// Swarm's managers are on all machines, as members are.
+/// Every host runs a Swarm manager, just as it runs an Ekiden server.
 #[test]
-#[ignore = "breaks machines that it needs first: make failover"]
-fn docker_swarm_is_measured_too() {
+#[ignore = "needs the lab hosts and disrupts them: make failover"]
+fn measures_swarm_failover_time() {
     if !have(&[Tool::Docker]) {
         return;
     }
     let lab = Lab::empty();
     lab.load_images();
     let docker = |n: u64, args: &str| lab.docker(n, &args.split(' ').collect::<Vec<_>>());
-    // While its managers have no leader they answer with an error.
+    // Swarm's managers return errors while they have no leader.
     let asked = |n: u64, args: &str| {
         let host = format!("unix://{}/docker.sock", lab.own(n));
         let args = [&["--host", &host], &args.split(' ').collect::<Vec<_>>()[..]].concat();
@@ -174,9 +174,9 @@ fn docker_swarm_is_measured_too() {
         };
         open("drain");
         docker(witness, &format!("service create --detach --name web --replicas {N_INSTANCES} ekiden-demo:1"));
-        eventually("all tasks are there", seconds(90), || run_on(false));
+        eventually("all tasks are running", seconds(90), || run_on(false));
         open("active");
-        let took = after(&format!("off {victim}"), "others run", || run_on(true));
+        let took = after(&format!("off {victim}"), "the replacements are running", || run_on(true));
         does(&format!("on {victim}"));
         docker(witness, "service rm web");
         eventually("all managers are back", seconds(60), || {
@@ -186,5 +186,5 @@ fn docker_swarm_is_measured_too() {
         });
         took
     });
-    report("Docker Swarm: a node with 20 tasks is without power, until others run", all.collect());
+    report("Docker Swarm: power loss of a node with 20 tasks, until replacements run", all.collect());
 }
