@@ -59,7 +59,7 @@ pub struct Global {
     #[arg(long, global = true, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
     /// The output format
-    #[arg(short, long, global = true, value_parser = output::Forms, default_value = "table", value_name = "FORM")]
+    #[arg(short, long, global = true, value_parser = output::Forms, default_value = "table", value_name = "FORMAT")]
     pub output: Output,
     /// Same as `-o json`, as in the DC/OS CLI
     #[arg(long, global = true, hide = true)]

@@ -1,4 +1,4 @@
-//! Versions from before, of apps, groups and pods alike.
+//! Version history output for apps, groups and pods.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -7,14 +7,14 @@ use crate::output::table::{Cell, Table, Tone};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-/// Prints a definition as it was: what stands at the path of a version.
+/// Prints the definition at a version's API path.
 pub(crate) async fn definition(session: &mut Session<'_>, path: String) -> Result<()> {
     let (_, value) = session.ask::<Value>(Request::get(path)).await?;
     session.json(&value)
 }
 
-/// Prints a table of these versions, the newest first, of which one is `current`. `path` leads to a version; each is
-/// shown in `columns` by its `cells`.
+/// Prints a table of versions and marks `current`. Fetches each version from `path` and fills `columns` with its
+/// `cells`.
 pub(crate) async fn table<T: DeserializeOwned>(
     session: &mut Session<'_>,
     versions: &[String],
@@ -30,5 +30,5 @@ pub(crate) async fn table<T: DeserializeOwned>(
         row.push(Cell::toned(if version == current { "current" } else { "" }, Tone::Good));
         table.row(row);
     }
-    session.table(&table, "There are no versions.")
+    session.table(&table, "No versions.")
 }

@@ -1,4 +1,4 @@
-//! `ekiden leader`: the member that leads the cluster.
+//! `ekiden leader`.
 
 mod abdicate;
 mod show;
@@ -7,13 +7,13 @@ use crate::client::session::Session;
 use crate::error::Result;
 use clap::Subcommand;
 
-/// What is to be done with the leader.
+/// The subcommands of `ekiden leader`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Leader {
-    /// Print which member leads
+    /// Show the current leader
     #[command(alias = "get")]
     Show(show::Show),
-    /// Let another member lead
+    /// Transfer leadership to another server
     #[command(aliases = ["delete", "stepdown"])]
     Abdicate(abdicate::Abdicate),
 }

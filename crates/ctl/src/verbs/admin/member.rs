@@ -1,4 +1,4 @@
-//! `ekiden member`: the processes of the control plane.
+//! `ekiden server list` and `ekiden server remove`, also available under `ekiden member`.
 
 mod list;
 mod remove;
@@ -7,13 +7,13 @@ use crate::client::session::Session;
 use crate::error::Result;
 use clap::Subcommand;
 
-/// What is to be done with members.
+/// The commands that manage control plane servers.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Member {
-    /// List members: who leads, how far each is, its clock and its disk
+    /// List servers with their role, replication lag, clock and disk
     #[command(alias = "ls")]
     List(list::List),
-    /// Remove a member for good: a machine that will not come back, or whose disk is lost
+    /// Permanently remove a server, such as one whose host or disk is lost
     #[command(alias = "rm")]
     Remove(remove::Remove),
 }

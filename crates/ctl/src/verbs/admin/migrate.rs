@@ -1,4 +1,4 @@
-//! `ekiden migrate`: apps and pods as a live Marathon has them.
+//! `ekiden migrate`: imports apps and pods from a running Marathon.
 
 mod files;
 mod marathon;
@@ -12,44 +12,41 @@ use clap::Args;
 use marathon::Marathon;
 use outlook::Outlook;
 
-/// Bring apps and pods over from Marathon: say what would be created, and create it where that is wanted.
+/// Migrate apps and pods from Marathon. Shows a plan and applies it after confirmation.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Migrate {
-    /// Where Marathon answers, such as https://marathon.example:8443; in DC/OS that ends with /service/marathon
+    /// Marathon's URL, such as https://marathon.example:8443; on DC/OS it ends with /service/marathon
     #[arg(value_name = "URL")]
     marathon: String,
-    /// Only what is in this group, or this one app or pod
+    /// Migrate only this group, app or pod
     #[arg(long, value_name = "ID", value_parser = text::id)]
     group: Option<String>,
-    /// Create all with 0 instances, to start one after another by `ekiden app scale`
+    /// Create everything with 0 instances, to start later with `ekiden app scale`
     #[arg(long)]
     suspended: bool,
-    /// Also change what is here already and differs; how many instances it has stays
+    /// Also update apps and pods that already exist and differ, keeping their instance counts
     #[arg(long)]
     update: bool,
-    /// Take over from deployments under way
+    /// Override running deployments
     #[arg(long)]
     force: bool,
-    /// Write a file for each app instead, as `ekiden deploy` takes it; no cluster is needed
+    /// Write one file per app for `ekiden deploy` instead; needs no cluster
     #[arg(long, value_name = "DIR", conflicts_with = "update")]
     to_dir: Option<String>,
-    /// A file with `user:password` or a token for Marathon; MARATHON_LOGIN has the same itself
+    /// A file with `user:password` or a token for Marathon; or set MARATHON_LOGIN to the value
     #[arg(long, value_name = "FILE")]
     marathon_login: Option<String>,
-    /// The CA that Marathon is known by, in PEM; otherwise those that the system trusts
+    /// Verify Marathon with this PEM CA certificate instead of the system's
     #[arg(long, value_name = "FILE")]
     marathon_ca: Option<String>,
     #[command(flatten)]
     wait: Wait,
 }
 
-const AFTER_HELP: &str = "\
-Marathon is only read. Nothing is changed here before somebody says yes, or --yes does; what is here already stays as it \
-is, unless --update says otherwise. So it can be repeated as often as you like.
-
-A token alone is sent as DC/OS wants it; before one for somebody else write `Bearer `. Exit code 65 says that something \
-is not taken.";
+const AFTER_HELP: &str = "Marathon is only read. Nothing changes in Ekiden until you confirm or pass --yes, and existing apps are \
+         left alone unless you pass --update, so the command is safe to repeat.\n\nA bare token is sent in the DC/OS \
+         format; prefix other tokens with `Bearer `. Exit code 65 means that something could not be migrated.";
 
 impl Migrate {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -65,7 +62,7 @@ impl Migrate {
             return complain(services.iter().filter(|it| !it.why.is_empty()).count());
         }
         let mut outlook = Outlook::of(session, services, self).await?;
-        // Programs are told one thing: the plan, or the result.
+        // Machine-readable output is a single document: either the plan or the result.
         if session.is_json() && !session.agrees_unasked() {
             session.json(&outlook.json())?;
             return complain(outlook.refused.len());
@@ -81,12 +78,12 @@ impl Migrate {
         }
         let (n_new, n_changed) = outlook.counts();
         if n_new + n_changed == 0 {
-            session.note("Nothing is to be done.");
+            session.note("Nothing to migrate.");
             return complain(outlook.refused.len());
         }
-        let changed = if n_changed > 0 { format!(", and change {n_changed}") } else { String::new() };
+        let changed = if n_changed > 0 { format!(" and update {n_changed}") } else { String::new() };
         if !session.agrees(&format!("Create {n_new}{changed}?")) {
-            session.note("nothing was changed; `--yes` does it");
+            session.note("nothing was changed; use `--yes` to apply the plan");
             return complain(outlook.refused.len());
         }
         let accepted = outlook.carry_out(session, self.force).await?;
@@ -95,12 +92,12 @@ impl Migrate {
     }
 }
 
-/// Ends with an error where something stays behind.
+/// Fails if anything could not be migrated.
 fn complain(n_refused: usize) -> Result<()> {
     if n_refused == 0 {
         return Ok(());
     }
     let are = if n_refused == 1 { "is" } else { "are" };
-    let err = Error::new(Kind::Invalid, format!("{n_refused} {are} not taken, for the reasons above"));
-    Err(err.hint("change it in Marathon and repeat, or mend the file that --to-dir writes of it"))
+    let err = Error::new(Kind::Invalid, format!("{n_refused} {are} not migrated, for the reasons above"));
+    Err(err.hint("fix the definitions in Marathon and try again, or export them with --to-dir and edit the files"))
 }

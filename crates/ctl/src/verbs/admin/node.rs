@@ -1,4 +1,4 @@
-//! `ekiden node`: the machines that run instances.
+//! `ekiden node`.
 
 mod cordon;
 mod drain;
@@ -11,22 +11,22 @@ use crate::error::Result;
 use crate::output::table::Tone;
 use clap::Subcommand;
 
-/// What is to be done with nodes.
+/// The subcommands of `ekiden node`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Node {
     /// List nodes
     #[command(alias = "ls")]
     List(list::List),
-    /// Show one node and its instances
+    /// Show a node and its instances
     #[command(alias = "get")]
     Show(show::Show),
-    /// Move a node's instances to other nodes, and close it
+    /// Cordon a node and move its instances to other nodes
     Drain(drain::Drain),
-    /// Close a node for new instances
+    /// Stop scheduling new instances on a node
     Cordon(cordon::Cordon),
-    /// Open a node that was cordoned or drained
+    /// Resume scheduling on a cordoned or drained node
     Uncordon(cordon::Uncordon),
-    /// Forget a lost node and all that was on it
+    /// Remove a lost node and everything that was on it
     #[command(aliases = ["delete", "remove", "rm"])]
     Forget(forget::Forget),
 }
@@ -44,12 +44,12 @@ impl Node {
     }
 }
 
-/// The path of a node's resource.
+/// Returns the API path of a node.
 fn path(name: &str) -> String {
     format!("/v3/nodes/{name}")
 }
 
-/// How a node's status looks.
+/// Returns the color of a node status.
 fn tone(status: &str) -> Tone {
     match status {
         "ready" => Tone::Good,

@@ -1,4 +1,4 @@
-//! `ekiden orphan`: containers that no assignment covers any more.
+//! `ekiden orphan`: containers that the cluster no longer manages.
 
 mod adopt;
 mod list;
@@ -9,15 +9,15 @@ use crate::error::{Error, Kind, Result};
 use clap::Subcommand;
 use wire::v3;
 
-/// What is to be done with orphans.
+/// The subcommands of `ekiden orphan`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Orphan {
-    /// List containers that nobody speaks of any more, and why
+    /// List orphaned containers and why they are orphaned
     #[command(alias = "ls")]
     List(list::List),
-    /// Make such containers instances of their apps again, as they run
+    /// Adopt orphaned containers as app instances without restarting them
     Adopt(adopt::Adopt),
-    /// End such containers and remove them
+    /// Stop and remove orphaned containers
     #[command(alias = "rm")]
     Remove(remove::Remove),
 }
@@ -32,22 +32,22 @@ impl Orphan {
     }
 }
 
-/// The ids of the orphans that were typed, as ends of them.
+/// Resolves ID suffixes to full orphan IDs.
 fn find(list: &v3::OrphanList, typed: &[String]) -> Result<Vec<String>> {
     let mut ids = Vec::new();
     for typed in typed {
         let mut found: Vec<_> =
             list.orphans.iter().map(|it| &it.id).filter(|it| it.ends_with(typed.as_str())).collect();
-        // One container may be on the lists of two nodes that share an engine.
+        // Two nodes that share a Docker daemon may list the same container.
         found.sort_unstable();
         found.dedup();
         match found[..] {
             [id] => ids.push(id.clone()),
             [] => {
-                let unknown = Error::new(Kind::NotFound, format!("there is no orphan `{typed}`"));
-                return Err(unknown.hint("`ekiden orphan list` shows which there are"));
+                let unknown = Error::new(Kind::NotFound, format!("orphan `{typed}` not found"));
+                return Err(unknown.hint("list orphans with `ekiden orphan list`"));
             }
-            _ => return Err(Error::new(Kind::Usage, format!("`{typed}` may be {} orphans", found.len()))),
+            _ => return Err(Error::new(Kind::Usage, format!("`{typed}` is ambiguous: it matches {} orphans", found.len()))),
         }
     }
     Ok(ids)

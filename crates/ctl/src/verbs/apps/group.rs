@@ -1,4 +1,4 @@
-//! `ekiden group`: the folders of the tree of apps.
+//! `ekiden group`.
 
 mod add;
 mod list;
@@ -15,23 +15,23 @@ use clap::Subcommand;
 use serde::Deserialize;
 use wire::v2::{AppInfo, PodStatus};
 
-/// What is to be done with groups.
+/// The subcommands of `ekiden group`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Group {
     /// List groups
     #[command(alias = "ls")]
     List(list::List),
-    /// Show one group and what is in it
+    /// Show a group and its contents
     #[command(alias = "get")]
     Show(show::Show),
     /// Create a group from a file
     #[command(alias = "create")]
     Add(add::Add),
-    /// Change a group from a file, or by key=value
+    /// Update a group with key=value pairs or from a file
     Update(update::Update),
-    /// Multiply the instances of every app in a group
+    /// Scale every app in a group by a factor
     Scale(scale::Scale),
-    /// Remove a group and all that is in it
+    /// Remove a group and everything in it
     #[command(aliases = ["delete", "rm"])]
     Remove(remove::Remove),
     /// List the versions of a group
@@ -53,10 +53,10 @@ impl Group {
     }
 }
 
-/// What is embedded where a group is shown.
+/// The `embed` parameters for showing a group.
 const EMBEDDED: [&str; 5] = ["group.groups", "group.apps", "group.apps.counts", "group.apps.deployments", "group.pods"];
 
-/// A group with what is embedded (RAML `GroupInfo`), as far as people are shown it.
+/// The displayed fields of a group (RAML `GroupInfo`).
 #[derive(Debug, Deserialize)]
 struct Info {
     id: String,
@@ -73,12 +73,12 @@ struct Info {
 }
 
 impl Info {
-    /// It and every group in it, at any depth; itself first.
+    /// Returns this group and all its descendants.
     fn all(&self) -> Vec<&Self> {
         std::iter::once(self).chain(self.groups.iter().flat_map(Self::all)).collect()
     }
 
-    /// The apps and pods in it, at any depth.
+    /// Returns the IDs of all apps and pods, at any depth.
     fn members(&self) -> Vec<String> {
         let own = |it: &Self| {
             let apps = it.apps.iter().map(|it| it.app.id.clone());
@@ -88,7 +88,7 @@ impl Info {
     }
 }
 
-/// The path of a group's resource, from its id as typed.
+/// Returns the API path of a group.
 fn path(id: &str) -> String {
     match text::app_id(id).as_str() {
         "/" => "/v2/groups".to_owned(),

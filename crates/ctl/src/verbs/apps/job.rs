@@ -1,4 +1,4 @@
-//! `ekiden job`: apps that run to their ends.
+//! `ekiden job`: apps that run to completion.
 
 mod list;
 mod show;
@@ -9,10 +9,10 @@ use crate::output::table::{Cell, Tone};
 use clap::Subcommand;
 use wire::v3::JobRun;
 
-/// What is to be done with jobs.
+/// The subcommands of `ekiden job`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Job {
-    /// List jobs: how each ran last, and when it runs next
+    /// List jobs with their last and next run
     #[command(alias = "ls")]
     List(list::List),
     /// Show the runs of a job
@@ -29,7 +29,7 @@ impl Job {
     }
 }
 
-/// How a run ended, or that it has not.
+/// Formats a run's result.
 fn result(run: &JobRun) -> Cell {
     let (word, tone) = match run.result.as_deref() {
         None => ("running", Tone::Busy),

@@ -1,4 +1,4 @@
-//! `ekiden pod`: containers that live and die together.
+//! `ekiden pod`.
 
 mod add;
 mod kill;
@@ -19,21 +19,21 @@ use clap::Subcommand;
 use serde_json::Value;
 use wire::v2::{DeploymentResult, Pod as Definition, PodStatus};
 
-/// What is to be done with pods.
+/// The subcommands of `ekiden pod`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Pod {
     /// List pods
     #[command(alias = "ls")]
     List(list::List),
-    /// Show one pod and its instances
+    /// Show a pod and its instances
     #[command(alias = "get")]
     Show(show::Show),
     /// Create a pod from a file
     #[command(alias = "create")]
     Add(add::Add),
-    /// Change a pod from a file
+    /// Update a pod from a file
     Update(update::Update),
-    /// Kill instances; others take their places
+    /// Kill a pod's instances so that they are replaced
     Kill(kill::Kill),
     /// Remove a pod and all its instances
     #[command(aliases = ["delete", "rm", "destroy"])]
@@ -41,7 +41,7 @@ pub enum Pod {
     /// List the versions of a pod
     #[command(alias = "history")]
     Versions(versions::Versions),
-    /// Show how each container of a pod is
+    /// Show the status of each container in a pod
     Status(status::Status),
 }
 
@@ -60,30 +60,30 @@ impl Pod {
     }
 }
 
-/// The path of a pod's resource, from its id as typed.
+/// Returns the API path of a pod.
 fn path(id: &str) -> String {
     format!("/v2/pods{}", text::app_id(id))
 }
 
-/// A pod as it is now, and as it was printed.
+/// Fetches a pod's status, both parsed and as raw JSON.
 async fn fetch(session: &Session<'_>, id: &str) -> Result<(PodStatus, Value)> {
     session.ask::<PodStatus>(Request::get(format!("{}::status", path(id)))).await
 }
 
-/// What was accepted; the deployment stands beside the answer, and not in it.
+/// Records an accepted change. The deployment ID comes from a response header.
 pub(crate) fn accepted(session: &Session<'_>, id: &str, version: &str, did: &'static str) -> Accepted {
     let deployment_id = session.take_deployment().unwrap_or_default();
     let result = DeploymentResult { deployment_id, version: version.to_owned() };
     Accepted::new(text::app_id(id), result, did)
 }
 
-/// How many instances are stable, of how many.
+/// Formats the stable and desired instance counts.
 pub(crate) fn counts(pod: &PodStatus) -> String {
     let stable = pod.instances.iter().filter(|it| it.status == "STABLE").count();
     format!("{stable}/{}", pod.spec.scaling.instances)
 }
 
-/// `STABLE` as people say it.
+/// Converts `STABLE` to `Stable`, with its color.
 fn word(status: &str) -> (String, Tone) {
     let tone = match status {
         "STABLE" => Tone::Good,
@@ -96,7 +96,7 @@ fn word(status: &str) -> (String, Tone) {
     (first + &letters.as_str().to_lowercase(), tone)
 }
 
-/// The images of a definition, in its containers' order.
+/// Lists the images of a pod's containers.
 fn images(pod: &Definition) -> String {
     let image = |it: &wire::v2::PodContainer| it.image.as_ref().map_or("-".to_owned(), |it| it.id.clone());
     pod.containers.iter().map(image).collect::<Vec<_>>().join(",")

@@ -8,37 +8,37 @@ use clap::Args;
 use std::time::{Duration, Instant};
 use wire::v3;
 
-/// Log in by your company's identity provider: it prints an address and a code, and waits until you have typed that there,
-/// in any browser. You are known to this cluster until the login is over, or `ekiden logout` ends it.
+/// Log in with OIDC single sign-on. Prints a URL and a code to enter in any browser, then waits for you to do so. The
+/// session lasts until it expires or you run `ekiden logout`.
 #[derive(Clone, Debug, Args)]
 pub struct Login {}
 
 impl Login {
     pub(crate) async fn run(session: &mut Session<'_>) -> Result<()> {
-        // Nobody types a code for a token that cannot be kept.
+        // Fail before the browser step if the token cannot be stored.
         let keeper = session.keeper()?;
         session.be_a_stranger();
         let (begun, _) = session.ask::<v3::DeviceLogin>(Request::post("/v3/login/device", "{}")).await?;
         let (url, code) = (text::line(&begun.url), text::line(&begun.user_code));
         let direct =
             begun.url_with_code.as_deref().map(|it| format!("or open {}\n", text::line(it))).unwrap_or_default();
-        // Also who wants to hear nothing wants to log in.
-        session.draw(&format!("Open {url} and type {code}\n{direct}"));
+        // Print the instructions even with `--quiet`.
+        session.draw(&format!("Open {url} and enter the code {code}\n{direct}"));
         let token = wait(session, &begun).await?;
         let secret =
-            token.token.as_deref().ok_or_else(|| Error::new(Kind::Unexpected, "the server has told no token"))?;
+            token.token.as_deref().ok_or_else(|| Error::new(Kind::Unexpected, "the server did not return a token"))?;
         let before = keeper.keep(secret)?;
         let until = token.until.map(|it| format!(", until {it}")).unwrap_or_default();
-        session.note(&format!("You are {}, {} of {}{until}", token.name, token.role, token.scope));
+        session.note(&format!("Logged in as {} with role {} on {}{until}", token.name, token.role, token.scope));
         if let Some(before) = before {
-            session.note(&format!("The context has your login's token now, and had {} before", before.display()));
+            session.note(&format!("The context now uses the login token instead of {}", before.display()));
         }
         session.warn_of_token();
         Ok(())
     }
 }
 
-/// Asks again and again whether the person has typed the code.
+/// Polls until the user has entered the code.
 async fn wait(session: &Session<'_>, begun: &v3::DeviceLogin) -> Result<v3::Token> {
     let began = Instant::now();
     let mut interval = begun.interval_seconds;
@@ -50,10 +50,10 @@ async fn wait(session: &Session<'_>, begun: &v3::DeviceLogin) -> Result<v3::Toke
         match session.ask::<v3::DeviceAnswer>(Request::post("/v3/login/device/look", wish)).await {
             Ok((v3::DeviceAnswer { token: Some(token), .. }, _)) => return Ok(token),
             Ok((answer, _)) => interval = answer.interval_seconds.unwrap_or(interval),
-            // Another member leads soon, or the provider is back.
+            // Retry during a leader election or a provider outage.
             Err(err) if matches!(err.kind, Kind::Unreachable | Kind::Temporary) => {}
             Err(err) => return Err(err),
         }
     }
-    Err(Error::new(Kind::Denied, "nobody has typed the code in time").hint("`ekiden login` makes another one"))
+    Err(Error::new(Kind::Denied, "the code expired before it was entered").hint("run `ekiden login` again"))
 }

@@ -7,10 +7,10 @@ use crate::text;
 use clap::Args;
 use wire::v3;
 
-/// End your login: its token is good for nothing any more, and forgotten here.
+/// Log out. Revokes the session's token and deletes the local copy.
 #[derive(Clone, Debug, Args)]
 pub struct Logout {
-    /// End all your logins, also those of your browsers and of other machines
+    /// End all your sessions, including those in browsers and on other hosts
     #[arg(long)]
     everywhere: bool,
 }
@@ -22,15 +22,15 @@ impl Logout {
         match who.name {
             Some(name) if !who.of_login => {
                 let err =
-                    Error::new(Kind::Usage, format!("{name} has not logged in, but has a token that was made for him"));
+                    Error::new(Kind::Usage, format!("{name} is using an API token, not a login session"));
                 let name = text::shell_word(&name);
-                return Err(err.hint(format!("an admin ends it: `ekiden token revoke {name}`")));
+                return Err(err.hint(format!("an admin can revoke it with `ekiden token revoke {name}`")));
             }
             Some(name) => {
                 session.tell_empty(Request::delete("/v3/session").with_flag("everywhere", self.everywhere)).await?;
                 session.note(&format!("{name} is logged out{}", if self.everywhere { " everywhere" } else { "" }));
             }
-            None => session.note("You were not logged in any more"),
+            None => session.note("You are already logged out"),
         }
         keeper.forget()
     }

@@ -1,4 +1,4 @@
-//! `ekiden env`: groups that go as a whole.
+//! `ekiden env`: groups that are created and removed as a unit.
 
 mod create;
 mod list;
@@ -16,17 +16,17 @@ use serde_json::{Value, json};
 use wire::v2::DeploymentResult;
 use wire::v3;
 
-/// What is to be done with environments.
+/// The subcommands of `ekiden env`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Env {
-    /// List environments, and until when each is there
+    /// List environments and when they expire
     #[command(alias = "ls")]
     List(list::List),
-    /// Show the apps of an environment, and where they are found
+    /// Show an environment's apps and their addresses
     Show(show::Show),
-    /// Make an empty environment, or have one go on for longer
+    /// Create an empty environment, or extend an existing one
     Create(create::Create),
-    /// End an environment: nothing of it is left
+    /// Remove an environment and everything in it
     #[command(alias = "rm")]
     Remove(remove::Remove),
 }
@@ -42,17 +42,17 @@ impl Env {
     }
 }
 
-/// Where an environment is found.
+/// Returns the API path of an environment.
 pub(crate) fn url(path: &str) -> String {
     format!("/v3/environments{path}")
 }
 
-/// Prints those environments whose path begins so.
+/// Prints the environments whose path starts with `inside`.
 pub(crate) async fn list(session: &mut Session<'_>, inside: &str, nothing: &str) -> Result<()> {
     let (list, value) = session.ask::<v3::EnvironmentList>(Request::get("/v3/environments")).await?;
     let row = |session: &Session<'_>, it: &v3::Environment| -> Vec<Cell> {
-        let until = if it.ending { "it is ending" } else { it.until.as_deref().unwrap_or("-") };
-        let apps = it.apps.len().to_string() + if it.asleep { ", asleep" } else { "" };
+        let until = if it.ending { "being removed" } else { it.until.as_deref().unwrap_or("-") };
+        let apps = it.apps.len().to_string() + if it.asleep { ", suspended" } else { "" };
         vec![
             (&it.path).into(),
             it.base.as_deref().unwrap_or("-").into(),
@@ -67,7 +67,7 @@ pub(crate) async fn list(session: &mut Session<'_>, inside: &str, nothing: &str)
     session.list((&list.environments, &value["environments"]), |it| it.path.starts_with(inside), rows, nothing)
 }
 
-/// Prints the apps of an environment, and where they are found.
+/// Prints an environment's apps and their addresses.
 pub(crate) async fn show(session: &mut Session<'_>, path: &str) -> Result<()> {
     let (environment, value) = session.ask::<v3::Environment>(Request::get(url(path))).await?;
     if session.is_json() {
@@ -83,16 +83,16 @@ pub(crate) async fn show(session: &mut Session<'_>, path: &str) -> Result<()> {
         ]
     };
     let rows = (&["ID", "STATUS", "IMAGE", "SERVICE", "ADDRESS"][..], row);
-    session.list((&environment.apps, &value["apps"]), |_| true, rows, "There is no app in it.")
+    session.list((&environment.apps, &value["apps"]), |_| true, rows, "The environment has no apps.")
 }
 
-/// Makes an environment, or changes it; returns what is deployed for that.
+/// Creates or updates an environment and returns the resulting changes.
 pub(crate) async fn put(session: &Session<'_>, path: &str, body: &v3::EnvironmentRequest) -> Result<Vec<Accepted>> {
     let (answer, _) = session.ask::<Value>(Request::put(url(path), json!(body).to_string())).await?;
     Ok(accepted(&answer))
 }
 
-/// Ends an environment, and waits for that where it is wanted.
+/// Removes an environment, and waits if requested.
 pub(crate) async fn end(session: &mut Session<'_>, path: &str, wait: &Wait) -> Result<()> {
     let answer = session.download(&Request::delete(url(path))).await?;
     let accepted = accepted(&serde_json::from_slice(&answer).unwrap_or_default());
@@ -103,7 +103,7 @@ pub(crate) async fn end(session: &mut Session<'_>, path: &str, wait: &Wait) -> R
     change::finish(session, accepted, wait).await
 }
 
-/// What a deployment changes; nothing where there is none.
+/// Returns the changes in a deploy response, if it has a deployment.
 pub(crate) fn accepted(answer: &Value) -> Vec<Accepted> {
     let Ok(v3::Deployed { deployment, .. }) = serde_json::from_value(answer.clone()) else { return Vec::new() };
     let changes = deployment.changes.into_iter().map(|it| {

@@ -1,4 +1,4 @@
-//! `ekiden flow`.
+//! `ekiden release stats`, also available as `ekiden flow`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -9,22 +9,21 @@ use clap::Args;
 use std::time::Duration;
 use wire::v3;
 
-/// Say how long changes take until customers have them, and where that time goes.
+/// Show delivery metrics: deployment frequency, failures, and lead time by stage.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Flow {
-    /// Only deployments to this environment
+    /// Include only deployments to this environment
     #[arg(long, value_name = "NAME")]
     to: Option<String>,
-    /// How many days are looked at
+    /// The number of days to include
     #[arg(long, value_name = "N", default_value_t = 30)]
     days: u32,
 }
 
-const AFTER_HELP: &str = "\
-The stages of a release: `build` from its commit to the release, `tests` until somebody promoted it, `lock` behind what \
-others held, `place` until nodes were found, `start` images and containers, `health` until instances were healthy, `rest` \
-one instance after the other.";
+const AFTER_HELP: &str = "The stages of a release are: `build`, from commit to release; `tests`, until it is promoted; `lock`, \
+         waiting for locks; `place`, waiting for nodes; `start`, pulling images and starting containers; `health`, \
+         until instances are healthy; and `rest`, replacing the remaining instances.";
 
 impl Flow {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -37,7 +36,7 @@ impl Flow {
         let time = |it: Option<u64>| it.map_or_else(|| "-".to_owned(), took);
         let failed = format!("{} of {} failed", flow.failed, flow.deployments);
         session.note(&format!(
-            "{} deployments a day, {failed}, mended after {}; releases arrive after {}, nine of ten after {}",
+            "{} deployments per day, {failed}, time to restore {}; lead time {} (median), {} (p90)",
             flow.deployments_per_day.0,
             time(flow.restored_seconds),
             time(flow.median_seconds),
@@ -56,7 +55,7 @@ impl Flow {
             ]
         };
         let rows = (&["RELEASE", "TO", "AGE", "TOOK", "SLOWEST", "STAGES"][..], row);
-        let nothing = "No release has arrived. `ekiden promote` brings one.";
+        let nothing = "No releases have been deployed. Deploy one with `ekiden promote`.";
         session.list((&flow.releases, &value["releases"]), |_| true, rows, nothing)
     }
 }

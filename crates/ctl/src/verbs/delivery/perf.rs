@@ -1,7 +1,6 @@
-//! `ekiden perf`: whether a build got slower.
+//! `ekiden perf`: detects performance regressions.
 //!
-//! What the figures say is decided in the crate `perf`; here they are measured, by running commands, or an app's copies on a
-//! cluster.
+//! This module takes the measurements, by running commands or copies of an app. The `perf` crate analyzes them.
 
 mod blocks;
 mod calibrate;
@@ -15,14 +14,14 @@ use crate::client::session::Session;
 use crate::error::Result;
 use clap::Subcommand;
 
-/// Whether a build got slower than the one before.
+/// Detect performance regressions between builds.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Perf {
-    /// Run two builds in turn, and say whether the second is worse
+    /// Compare two builds by running their commands alternately
     Compare(compare::Compare),
-    /// Run two images of an app on the cluster in turn, under the same load, and say whether the second is worse
+    /// Compare two images of an app on the cluster under the same load
     Run(run::Run),
-    /// Say which change can be seen on this machine, by running one build against itself
+    /// Measure this host's noise by comparing a build with itself
     Calibrate(calibrate::Calibrate),
 }
 

@@ -1,4 +1,4 @@
-//! `ekiden init`: from nothing, from a compose file or from a template to something that can be deployed.
+//! `ekiden init`: creates an app file from scratch, a Compose file or a template.
 
 mod begin;
 mod compose;
@@ -18,13 +18,13 @@ use std::fs::OpenOptions;
 use std::io::{ErrorKind, Write as _};
 use std::path::Path;
 
-/// Write an app file to begin with, with a word about each field; or one that says what a compose file does; or a whole
-/// folder with program, image, app file and CI recipe.
+/// Create a commented app file, import a Compose file, or generate a project with source code, Dockerfile, app file and
+/// CI configuration.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Init {
-    /// The app, such as `web` or `/demo/web`; by default it is called as this directory. Of a template, the directory that
-    /// is filled
+    /// The app ID, such as `web` or `/demo/web`, or with --template the target directory [default: this directory's
+    /// name]
     #[arg(value_name = "ID|DIR")]
     id: Option<String>,
     #[command(flatten)]
@@ -33,29 +33,24 @@ pub struct Init {
     compose: Compose,
     #[command(flatten)]
     folder: Folder,
-    /// What the app is called that a template has, or the project of a compose file; by default as the directory
+    /// The app name for a template, or the project name for a Compose file [default: the directory's name]
     #[arg(long)]
     name: Option<String>,
-    /// Where the app file is written; `-` is stdout
+    /// The app file to write; `-` prints to stdout
     #[arg(short, long, default_value = file::NAMES[0])]
     file: String,
-    /// Show what would be written, and write nothing
+    /// Print the result without writing any files
     #[arg(long)]
     dry_run: bool,
-    /// Write over files that are there
+    /// Overwrite existing files
     #[arg(long)]
     force: bool,
 }
 
-const AFTER_HELP: &str = "\
-Where a Dockerfile is in this directory, the port and the health check are taken from it.
-
-  ekiden init web --image nginx --port 80
-  ekiden init --from compose.yaml
-  ekiden init --template backend hello
-
-A folder of a template knows what it was made of: `ekiden init --update` there brings what a later release has newer, beside \
-what you have changed. Where both have changed the same lines they are marked, as git does.";
+const AFTER_HELP: &str = "If this directory has a Dockerfile, the port and health check are read from it.\n\n  ekiden init web \
+         --image nginx --port 80\n  ekiden init --from compose.yaml\n  ekiden init --template backend hello\n\nIn a \
+         project generated from a template, `ekiden init --update` merges later template changes with your own. \
+         Conflicts get Git-style markers.";
 
 impl Init {
     pub(crate) fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -68,7 +63,7 @@ impl Init {
         self.begin.run(self, session)
     }
 
-    /// The command that deploys the app file.
+    /// Returns the command that deploys the app file.
     fn deploy_command(&self) -> String {
         if file::NAMES.contains(&self.file.as_str()) {
             return "ekiden deploy --wait".to_owned();
@@ -76,7 +71,7 @@ impl Init {
         format!("ekiden deploy {} --wait", text::shell_path(&self.file))
     }
 
-    /// Writes the app file, or prints it where that is wanted; false then.
+    /// Writes or prints the app file. Returns whether it was written.
     fn save(&self, session: &mut Session<'_>, text: &str) -> Result<bool> {
         if self.dry_run || self.file == "-" {
             return session.data(text).map(|()| false);
@@ -85,14 +80,14 @@ impl Init {
     }
 }
 
-/// Writes a file, unless one is there that is not to be written over.
+/// Writes a file. Fails if it exists, unless `force` is set.
 fn write(path: &Path, name: &str, text: &str, force: bool) -> Result<()> {
     let mut options = OpenOptions::new();
     options.write(true).create(true).create_new(!force).truncate(force);
     let written = options.open(path).and_then(|mut it| it.write_all(text.as_bytes()));
     written.map_err(|err| match err.kind() {
         ErrorKind::AlreadyExists => {
-            Error::new(Kind::Locked, format!("{name} is there already")).hint("`--force` writes over it")
+            Error::new(Kind::Locked, format!("{name} already exists")).hint("use `--force` to overwrite it")
         }
         _ => Error::new(Kind::Unexpected, format!("cannot write {name}: {err}")),
     })

@@ -1,4 +1,4 @@
-//! `ekiden lock`, and what all verbs share that lock something.
+//! `ekiden lock`, and shared code for locks and pins.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -8,43 +8,42 @@ use clap::Args;
 use serde_json::{Value, json};
 use wire::v3;
 
-/// Keep others from changing an app, a pod, or a group and everything in it.
+/// Lock an app, a pod, or a group and its contents against changes by other users.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Lock {
-    /// The app, pod or group, such as /staging; / is everything
+    /// The app, pod or group, such as /staging; / locks everything
     #[arg(value_parser = text::id)]
     pub(crate) id: String,
     #[command(flatten)]
     terms: Terms,
 }
 
-const AFTER_HELP: &str = "\
-It holds for 2 hours unless --for says otherwise, a week at most, and ends by itself. Said again by whoever has it, it \
-holds for that long from now on. What is locked is healed all the same: failed instances are replaced. Who meets it ends \
-with exit code 6, and reads who has it, why, and until when.";
+const AFTER_HELP: &str = "A lock expires after 2 hours, or after --ttl, which can be up to a week. Its owner can renew it by running \
+         the command again. Failed instances of a locked app are still replaced. A blocked command exits with code 6 \
+         and prints the lock's owner, reason and expiry.";
 
-/// What is said of a lock when it is taken.
+/// The options of a lock or pin.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Terms {
-    /// Why, for whoever meets it
-    #[arg(long, value_name = "WHY")]
+    /// The reason, which blocked users see
+    #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
-    /// For how long
+    /// How long until it expires
     #[arg(long = "for", value_name = "TIME", value_parser = lasts)]
     lasts: Option<String>,
-    /// Where to read more, such as an issue or a build
+    /// A link to more information, such as an issue or a build
     #[arg(long, value_name = "URL")]
     link: Option<String>,
 }
 
-/// A duration that the server will read.
+/// Validates a duration and passes it on unchanged.
 pub(crate) fn lasts(typed: &str) -> Result<String, String> {
     wire::time::parse_duration(typed).map(|_| typed.to_owned())
 }
 
 impl Terms {
-    /// As the API takes it.
+    /// Returns the fields of the API request.
     pub(crate) fn to_json(&self) -> Value {
         json!({ "reason": self.reason, "for": self.lasts, "link": self.link })
     }
@@ -54,18 +53,18 @@ impl Lock {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let taken = take(session, &self.id, "manual", &self.terms).await;
         taken.map_err(|err| {
-            // Who has it already need not say it again, and the server knows who has it.
+            // Renewing a lock needs no reason, and only the server knows whether this is a renewal.
             let is_silent = self.terms.reason.as_ref().is_none_or(|it| it.trim().is_empty());
             if is_silent && err.violations.iter().any(|(path, _)| path == "/reason") {
-                return Error::new(Kind::Usage, "a lock needs a reason, for whoever meets it")
-                    .hint("say it by --reason");
+                return Error::new(Kind::Usage, "a new lock requires a reason")
+                    .hint("use --reason");
             }
             err
         })
     }
 }
 
-/// Takes a lock or a pin, and says so.
+/// Creates a lock or pin and reports it.
 pub(crate) async fn take(session: &mut Session<'_>, id: &str, kind: &str, terms: &Terms) -> Result<()> {
     let mut body = terms.to_json();
     (body["path"], body["kind"]) = (json!(text::app_id(id)), json!(kind));
@@ -74,7 +73,7 @@ pub(crate) async fn take(session: &mut Session<'_>, id: &str, kind: &str, terms:
     if session.is_json() { session.json(&value) } else { Ok(()) }
 }
 
-/// Ends the lock on exactly this path, or the pins on it and inside it.
+/// Releases the lock on exactly this path, or the pins on it and below it.
 pub(crate) async fn end(
     session: &mut Session<'_>,
     id: &str,
@@ -91,8 +90,8 @@ pub(crate) async fn end(
         let what = if kind == "pin" { "pinned" } else { "locked" };
         let err = Error::new(Kind::NotFound, format!("{path} is not {what}"));
         let around = list.locks.iter().find(|it| it.kind == kind && it.path != path);
-        let others = around.map(|it| format!("{} is, by {}", it.path, it.owner));
-        return Err(err.hint(others.unwrap_or_else(|| "`ekiden locks` shows what is".to_owned())));
+        let others = around.map(|it| format!("{} is held by {}", it.path, it.owner));
+        return Err(err.hint(others.unwrap_or_else(|| "list locks and pins with `ekiden locks`".to_owned())));
     }
     let did = if kind == "pin" { "unpinned" } else { "unlocked" };
     for lock in locks {
@@ -102,7 +101,7 @@ pub(crate) async fn end(
     crate::verbs::change::done(session, did)
 }
 
-/// Says who holds what until when.
+/// Prints a lock's path, owner and expiry.
 pub(crate) fn tell(session: &mut Session<'_>, lock: &v3::Lock) {
     let what = match &lock.version {
         Some(version) => format!("pinned to version {version}"),

@@ -8,10 +8,10 @@ use crate::text;
 use clap::Args;
 use wire::v3;
 
-/// List what is locked or pinned: by whom, until when, and why.
+/// List locks and pins with their owner, expiry and reason.
 #[derive(Clone, Debug, Args)]
 pub struct Locks {
-    /// Only what is in the way of a change of this app, pod or group
+    /// List only those that would block a change to this app, pod or group
     #[arg(value_parser = text::id)]
     pub(crate) id: Option<String>,
 }

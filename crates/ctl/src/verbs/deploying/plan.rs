@@ -1,4 +1,4 @@
-//! `ekiden plan`: what `ekiden deploy` would do.
+//! `ekiden plan`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -12,23 +12,23 @@ use serde_json::Value;
 use std::fmt::Write as _;
 use wire::v3::{Plan as Answer, PlannedApp};
 
-/// Say what a deploy would do, and change nothing.
+/// Show what a deploy would change, without changing anything.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Plan {
     #[command(flatten)]
     order: Order,
-    /// Save the plan: `ekiden deploy --plan FILE` does exactly that, or nothing
+    /// Save the plan to this file, for `ekiden deploy --plan FILE`
     #[arg(long, value_name = "FILE")]
     out: Option<String>,
-    /// End with 2 where something would change, and with 0 where nothing would
+    /// Exit with code 2 if there are changes, and 0 if there are none
     #[arg(long, alias = "detailed-exitcode")]
     detailed_exit_code: bool,
 }
 
-const AFTER_HELP: &str = "\
-The cluster plays the deployment through on a copy of itself, by the rules by which it would carry it out: where \
-instances would go, how many are replaced at once, and what it would wait for.";
+const AFTER_HELP: &str = "The server simulates the deployment on a copy of the cluster state, using the real scheduling rules. The \
+         plan shows where instances would be placed, how many are replaced at a time, and what the deployment would \
+         wait for.";
 
 impl Plan {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -46,16 +46,16 @@ impl Plan {
         if let Some(file) = &self.out {
             wanted.save(session, file, plan)?;
             let file = text::shell_path(file);
-            session.note(&format!("`ekiden deploy --plan {file}` does exactly that, or nothing"));
+            session.note(&format!("apply exactly this plan with `ekiden deploy --plan {file}`"));
         }
         if self.detailed_exit_code && changes > 0 {
-            return Err(Error::new(Kind::Differs, "something would change"));
+            return Err(Error::new(Kind::Differs, "the plan has changes"));
         }
         Ok(())
     }
 }
 
-/// What would happen, in lines.
+/// Formats a plan as text.
 pub(crate) fn print(session: &Session<'_>, plan: &Answer) -> String {
     let mut said = String::new();
     for it in &plan.apps {
@@ -70,12 +70,12 @@ pub(crate) fn print(session: &Session<'_>, plan: &Answer) -> String {
     plan.warnings.iter().for_each(|it| warn(&format!("{}: {}", it.path, it.message)));
     plan.waiting.iter().for_each(|it| warn(&format!("it would wait: {it}")));
     if let Some(why) = &plan.refused {
-        warn(&format!("it would be refused now: {}", why.detail));
+        warn(&format!("it would currently be rejected: {}", why.detail));
     }
     said
 }
 
-/// What happens to an app, and below it what changes.
+/// Formats an app's action and its diff.
 fn app(session: &Session<'_>, it: &PlannedApp) -> String {
     let tone = match it.action.as_str() {
         "create" => Tone::Good,
@@ -90,15 +90,15 @@ fn app(session: &Session<'_>, it: &PlannedApp) -> String {
     said
 }
 
-/// `4 launched, 2 at once: vm-1 ×2, vm-2 ×2; 4 end`
+/// Formats instance counts: `4 launched, 2 at a time: vm-1 ×2, vm-2 ×2; 4 stopped`.
 fn instances(it: &PlannedApp) -> String {
     let mut parts = Vec::new();
     if it.launches > 0 {
-        let at_once = if it.at_once < it.launches { format!(", {} at once", it.at_once) } else { String::new() };
+        let at_once = if it.at_once < it.launches { format!(", {} at a time", it.at_once) } else { String::new() };
         let nodes: Vec<String> = it.nodes.iter().map(|(node, n)| format!("{node} ×{n}")).collect();
         parts.push(format!("{} launched{at_once}: {}", it.launches, nodes.join(", ")));
     }
-    let said = [(it.ends, "end"), (it.stays, "stay")].into_iter().filter(|it| it.0 > 0);
+    let said = [(it.ends, "stopped"), (it.stays, "kept")].into_iter().filter(|it| it.0 > 0);
     parts.extend(said.map(|(n, what)| format!("{n} {what}")));
-    if parts.is_empty() { "no instance".to_owned() } else { text::line(&parts.join("; ")).into_owned() }
+    if parts.is_empty() { "no instances".to_owned() } else { text::line(&parts.join("; ")).into_owned() }
 }

@@ -10,36 +10,35 @@ use clap::Args;
 use serde_json::Value;
 use wire::v3;
 
-/// Print what happened, one event a line.
+/// Print cluster events, one per line.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Events {
-    /// Only what is about this app, pod or group, or about what is in it
+    /// Show only events for this app, pod or group and its contents
     #[arg(value_parser = text::id)]
     pub(crate) id: Option<String>,
-    /// Print what happens from now on, until Ctrl-C; without it, what is remembered
+    /// Stream new events until Ctrl-C, instead of printing past ones
     #[arg(short, long)]
     follow: bool,
-    /// Only the last so many; with --follow, and then what comes
+    /// Show only the last N past events; with --follow, then stream new ones
     #[arg(short = 'n', long, value_name = "N")]
     tail: Option<u32>,
-    /// Only what happened then or later: 10m, 2h, or 2026-11-28T12:00:00Z
+    /// Show only events since this time: 10m, 2h or 2026-11-28T12:00:00Z
     #[arg(long, value_name = "TIME")]
     since: Option<String>,
-    /// Only what happened on this node
+    /// Show only events on this node
     #[arg(long, value_name = "NODE", value_parser = text::id)]
     node: Option<String>,
-    /// Only events of this type, such as `node-lost`; may be given more than once
+    /// Show only events of this type, such as `node-lost`; repeatable
     #[arg(short, long = "type", value_name = "TYPE")]
     types: Vec<String>,
-    /// Begin behind the event of this id; `-o wide` prints ids
+    /// Start after the event with this ID; `-o wide` prints IDs
     #[arg(long, value_name = "ID")]
     after: Option<String>,
 }
 
-const AFTER_HELP: &str = "\
-With --follow a stream that breaks is opened again, on whichever server answers, behind the last event that came. \
-`-o json` prints each event as one line of JSON. Marathon's events are at `GET /v2/events`.";
+const AFTER_HELP: &str = "With --follow, a broken stream reconnects to any available server and resumes after the last event. `-o \
+         json` prints each event as one line of JSON. For Marathon's events, use `GET /v2/events`.";
 
 impl Events {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -74,7 +73,7 @@ fn print(session: &mut Session<'_>, event: &Event) -> Result<()> {
     session.data(&(text::line(&line).into_owned() + "\n"))
 }
 
-/// What it is about, and what became of it: `/web  on vm-1  it runs`.
+/// Formats an event's subject, node, message and user.
 fn about(it: &v3::ClusterEvent) -> String {
     let subject = it.instance.as_ref().or(it.app.as_ref()).or(it.deployment.as_ref());
     let node = it.node.as_ref().map(|node| if subject.is_some() { format!("on {node}") } else { node.clone() });

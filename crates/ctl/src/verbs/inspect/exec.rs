@@ -16,49 +16,45 @@ use tokio_tungstenite::tungstenite::Message;
 use wire::v2;
 use wire::v3::{ExecEnd, TerminalSize};
 
-/// A server that was not heard of for so long is gone.
+/// The connection is considered dead after this long without a message.
 const SILENCE_MAX: Duration = Duration::from_mins(1);
 
-/// So much is read of stdin at once.
 const CHUNK_BYTES: usize = 16 << 10;
 
-/// Run a command inside of a container: a shell, if none is named.
+/// Run a command in a container. The default command is a shell.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Exec {
-    /// An app, of which the newest healthy instance is taken, or a task's id, or the end of one
+    /// An app, to use its newest healthy instance, or a task ID or its suffix
     #[arg(value_name = "APP|TASK", value_parser = text::id)]
     pub(crate) id: String,
-    /// Of a pod: in this container
+    /// The container, for a pod
     #[arg(short, long, value_name = "NAME")]
     container: Option<String>,
-    /// As this user of the container: a name, an id, or id:group
+    /// Run as this user in the container: a name, a UID or UID:group
     #[arg(short, long, value_name = "USER")]
     user: Option<String>,
-    /// Give it a terminal, also where this has none; it has one if stdin and stdout are terminals
+    /// Allocate a terminal; the default if stdin and stdout are terminals
     #[arg(short, long)]
     tty: bool,
-    /// Give it no terminal
+    /// Do not allocate a terminal
     #[arg(short = 'T', long, conflicts_with = "tty")]
     no_tty: bool,
-    /// Give it nothing to read: for scripts that read stdin themselves
+    /// Do not forward stdin, for scripts that read it themselves
     #[arg(short, long)]
     no_stdin: bool,
-    /// As `docker exec` and `kubectl exec` have it: stdin is passed on in any case
+    /// Accepted for compatibility with `docker exec` and `kubectl exec`; stdin is forwarded by default
     #[arg(short, long, hide = true)]
     interactive: bool,
-    /// The command and its arguments, best behind `--`
+    /// The command and its arguments, preferably after `--`
     #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "COMMAND")]
     command: Vec<String>,
 }
 
-const AFTER_HELP: &str = "\
-It ends with the exit code of the command. The operator of a node allows this by `exec = true` in its agent.toml; who ran \
-what is an event, `ekiden events --type instance-entered`.
-
-  ekiden exec /pay/api                       a shell in it
-  ekiden exec /pay/db -- psql -U pay < a.sql   a file to read
-";
+const AFTER_HELP: &str = "Exits with the command's exit code. The node must have `exec = true` in its agent.toml. Each session is \
+         recorded as an event; see `ekiden events --type instance-entered`.\n\n  ekiden exec \
+         /pay/api                         open a shell\n  ekiden exec /pay/db -- psql -U pay < a.sql   pipe a file \
+         to a command\n";
 
 impl Exec {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -74,8 +70,8 @@ impl Exec {
         match (ended.exit_code, ended.message) {
             (Some(0), _) => Ok(()),
             (Some(code), _) => Err(Error::new(Kind::Inside(code.clamp(1, 255) as u8), "")),
-            (None, why) => Err(Error::new(Kind::Unreachable, why.unwrap_or_else(|| "the connection broke".to_owned()))
-                .hint("the command was ended with it")),
+            (None, why) => Err(Error::new(Kind::Unreachable, why.unwrap_or_else(|| "the connection was lost".to_owned()))
+                .hint("the command was terminated")),
         }
     }
 
@@ -89,17 +85,17 @@ impl Exec {
         named.fold(request, |it, (name, value)| it.with(name, value))
     }
 
-    /// The id of the instance that is meant.
+    /// Resolves the argument to an instance ID.
     async fn instance(&self, session: &mut Session<'_>) -> Result<String> {
         let typed = self.id.as_str();
         let (tasks, _) = session.ask::<v2::TaskList>(Request::get("/v2/tasks")).await?;
         let app = text::app_id(typed);
-        // A name such as `db` can also be the end of an unrelated task's id.
+        // A name such as `db` can also be the suffix of an unrelated task's ID.
         if !typed.starts_with('/') && !tasks.tasks.iter().any(|it| it.app_id == app) {
             let ids = || tasks.tasks.iter().map(|it| &it.id).filter(|it| it.ends_with(typed));
             match (ids().next(), ids().count()) {
                 (Some(id), 1) => return Ok(id.clone()),
-                (Some(_), n) => return Err(Error::new(Kind::Usage, format!("`{typed}` may be {n} tasks"))),
+                (Some(_), n) => return Err(Error::new(Kind::Usage, format!("`{typed}` is ambiguous: it matches {n} tasks"))),
                 (None, _) => {}
             }
         }
@@ -117,11 +113,11 @@ impl Exec {
             }
         }
         super::logs::exists(session, &app).await?;
-        let err = Error::new(Kind::NotFound, format!("no instance of {app} runs"));
-        Err(err.hint(format!("`ekiden explain {app}` says why, `ekiden logs {app}` what the last one wrote")))
+        let err = Error::new(Kind::NotFound, format!("{app} has no running instances"));
+        Err(err.hint(format!("run `ekiden explain {app}` for the cause, or `ekiden logs {app}` for the last instance's logs")))
     }
 
-    /// Passes on what is typed and what is written, until the command has ended.
+    /// Forwards input and output until the command exits.
     async fn converse(&self, session: &mut Session<'_>, socket: &mut Socket, is_raw: bool) -> Result<ExecEnd> {
         let (mut say, mut hear) = socket.split();
         let (typed, mut keys) = mpsc::channel(4);
@@ -129,7 +125,7 @@ impl Exec {
             drop(typed);
         } else {
             let mut stdin = session.take_stdin();
-            // By itself, and never awaited: a read of a terminal ends when somebody types.
+            // A detached thread, because a terminal read blocks until the user types.
             thread::spawn(move || {
                 let mut chunk = vec![0; CHUNK_BYTES];
                 loop {
@@ -151,7 +147,7 @@ impl Exec {
                 let message = tokio::select! {
                     key = keys.recv() => match key {
                         Some(Ok(key)) => key,
-                        // The command must not take partial input for all of it.
+                        // The command must not mistake partial input for all of it.
                         Some(Err(err)) => {
                             let err = Error::new(Kind::Unexpected, format!("cannot read stdin: {err}"));
                             return err.hint("`--no-stdin` runs the command without input");
@@ -168,7 +164,7 @@ impl Exec {
             std::future::pending::<Error>().await
         };
         let down = async {
-            // The server says now and then that the connection is well: a terminal that nobody answers is given back.
+            // The server sends keepalives, so a timeout frees the terminal if the connection is dead.
             while let Ok(Some(Ok(message))) = timeout(SILENCE_MAX, hear.next()).await {
                 let Message::Binary(bytes) = message else { continue };
                 match bytes.split_first() {

@@ -1,4 +1,4 @@
-//! `ekiden explain`: why something is as it is, and what to do about it.
+//! `ekiden explain`.
 
 use super::status;
 use crate::client::remote::Request;
@@ -12,30 +12,30 @@ use std::fmt::Write as _;
 use wire::codes::Code;
 use wire::v3::{Account, Evidence, Explanation};
 
-/// So many nodes are named; the others decline for the same reasons.
+/// The number of nodes to list. The others are rejected for the same reasons.
 const NODES_MAX: usize = 10;
 
-/// Why an app waits or fails, a deployment goes on, an instance ended, a node takes nothing new; what an error means.
+/// Explain the status of an app, deployment, instance or node, or the meaning of an error code.
 #[derive(Clone, Debug, Args)]
 pub struct Explain {
-    /// An app or a pod such as /demo/web, a deployment's or an instance's id, a node's name, or the code of an error
-    /// such as E0142, for which no server is asked
+    /// An app or pod such as /demo/web, a deployment or instance ID, a node name, or an error code such as E0142, which
+    /// works offline
     #[arg(value_name = "WHAT", value_parser = text::id)]
     pub(crate) id: String,
 }
 
-/// What a name may be the name of.
+/// The API paths that an argument may refer to.
 enum Subject {
-    /// An app or a pod, by its path.
+    /// An app or pod.
     App(String),
-    /// One of several things: whichever the server knows, the first of these.
+    /// Candidates, of which the first that exists is used.
     Any(Vec<String>),
 }
 
 impl Subject {
     fn of(typed: &str) -> Self {
         let app = format!("/v3/apps{}/explain", text::app_id(typed));
-        // Task ids begin with the app's path, its slashes as underscores, and a dot.
+        // A task ID starts with the app's path, with underscores for slashes, and a dot.
         let is_id = |it: &str| it.len() == 36 && it.bytes().all(|it| it.is_ascii_hexdigit() || it == b'-');
         let (_, last) = typed.rsplit_once('.').unwrap_or(("", typed));
         if typed.starts_with('/') {
@@ -55,8 +55,8 @@ impl Explain {
             return error(session, code);
         }
         if self.id.strip_prefix('E').is_some_and(|it| it.parse::<u32>().is_ok()) {
-            let err = Error::new(Kind::NotFound, format!("there is no error code {}", self.id));
-            return Err(err.hint("if a server has told it, this program is older: `ekiden version` shows both"));
+            let err = Error::new(Kind::NotFound, format!("unknown error code {}", self.id));
+            return Err(err.hint("if a server returned it, this CLI is older than the server; compare them with `ekiden version`"));
         }
         let paths = match Subject::of(&self.id) {
             Subject::App(path) => vec![path],
@@ -73,17 +73,17 @@ impl Explain {
             };
             return session.data(&text);
         }
-        let what = format!("there is no app, pod, deployment, instance or node `{}`", self.id);
-        Err(Error::new(Kind::NotFound, what).hint("`ekiden status` shows what there is"))
+        let what = format!("no app, pod, deployment, instance or node named `{}`", self.id);
+        Err(Error::new(Kind::NotFound, what).hint("run `ekiden status` for an overview"))
     }
 }
 
 fn odd(err: &serde_json::Error) -> Error {
-    Error::new(Kind::Unexpected, format!("the answer is not what was expected: {err}"))
-        .hint("is this an Ekiden server, of the version of `ekiden version`?")
+    Error::new(Kind::Unexpected, format!("unexpected response from the server: {err}"))
+        .hint("check that this is an Ekiden server, and compare versions with `ekiden version`")
 }
 
-/// What an error means, and what to do.
+/// Prints the documentation of an error code.
 fn error(session: &mut Session<'_>, code: Code) -> Result<()> {
     if session.is_json() {
         let (title, hint, page) = (code.title(), code.hint(), code.page());
@@ -92,11 +92,11 @@ fn error(session: &mut Session<'_>, code: Code) -> Result<()> {
     session.data(code.page())
 }
 
-/// Everything about an app: how it is, why, what nodes lack, what would help.
+/// Formats an app's status, its causes and suggested fixes.
 pub(crate) fn app(session: &Session<'_>, it: &Explanation) -> String {
     let how = session.paint(status::tone(&it.how.status), &status::said(&it.how));
     let since = text::age(session.now_ms(), &it.how.since);
-    let mut page = Page(format!("{}  {how}  since {since}\n", text::line(&it.app)));
+    let mut page = Page(format!("{}  {how}  for {since}\n", text::line(&it.app)));
     if let Some(restarts) = status::restarts(session, &it.how) {
         page.line(&format!("restarts: {restarts}"));
     }
@@ -123,14 +123,14 @@ pub(crate) fn app(session: &Session<'_>, it: &Explanation) -> String {
     page.0
 }
 
-/// Why a deployment, an instance or a node is as it is.
+/// Formats the explanation of a deployment, instance or node.
 fn account(session: &Session<'_>, it: &Account) -> String {
     let tone = match it.status.as_str() {
         "healthy" | "succeeded" => status::tone("running"),
         "starting" | "ending" => status::tone("deploying"),
         other => status::tone(other),
     };
-    let since = it.since.as_ref().map(|it| format!("  since {}", text::age(session.now_ms(), it))).unwrap_or_default();
+    let since = it.since.as_ref().map(|it| format!("  for {}", text::age(session.now_ms(), it))).unwrap_or_default();
     let (kind, id) = (text::line(&it.kind), text::line(&it.id));
     let mut page = Page(format!("{kind} {id}  {}{since}\n", session.paint(tone, &it.status)));
     for it in &it.because {
@@ -143,12 +143,12 @@ fn account(session: &Session<'_>, it: &Account) -> String {
     page.0
 }
 
-/// Lines below a heading.
+/// Indented lines under a heading.
 struct Page(String);
 
 impl Page {
     fn line(&mut self, line: &str) {
-        writeln!(self.0, "  {}", text::line(line)).expect("a String takes all");
+        writeln!(self.0, "  {}", text::line(line)).expect("writing to a String cannot fail");
     }
 
     fn evidence(&mut self, it: Option<&Evidence>) {

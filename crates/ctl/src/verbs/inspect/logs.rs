@@ -11,66 +11,66 @@ use clap::Args;
 use serde_json::{Value, json};
 use wire::v3::{LogLines, LoggedLine};
 
-/// Who follows sees so many lines from before.
+/// The number of past lines to print with `--follow`.
 const TAIL_WHEN_FOLLOWING: &str = "100";
 
-/// Instances are told apart by these, in turns.
+/// The colors that distinguish instances.
 const TONES: [Tone; 4] = [Tone::Good, Tone::Busy, Tone::Bad, Tone::Plain];
 
-/// Print what containers wrote, also those that are gone, in the order of time.
+/// Print container logs in time order, including those of exited containers.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Logs {
     /// The app, pod or group, such as /demo/web
     #[arg(value_parser = text::id, required_unless_present_any = ["deployment", "instances"])]
     pub(crate) id: Option<String>,
-    /// Also print what comes from now on, until Ctrl-C
+    /// Stream new lines until Ctrl-C
     #[arg(short, long)]
     follow: bool,
-    /// Only the last lines; 100 with --follow, otherwise all
+    /// Show only the last N lines [default: 100 with --follow, otherwise all]
     #[arg(short = 'n', long, value_name = "N")]
     tail: Option<String>,
-    /// Only what was written then or later: 10m, 2h, or 2026-11-28T12:00:00Z
+    /// Show only lines since this time: 10m, 2h or 2026-11-28T12:00:00Z
     #[arg(long, value_name = "TIME")]
     since: Option<String>,
-    /// Only what was written before that
+    /// Show only lines before this time
     #[arg(long, value_name = "TIME")]
     until: Option<String>,
-    /// Only lines in which this regular expression is found
+    /// Show only lines that match this regular expression
     #[arg(short = 'e', long, value_name = "REGEX")]
     grep: Option<String>,
-    /// Only lines in which it is not found
+    /// Show only lines that do not match --grep
     #[arg(short = 'v', long, requires = "grep")]
     invert: bool,
-    /// Only what was written there
+    /// Show only this stream
     #[arg(long, value_parser = ["stdout", "stderr"])]
     stream: Option<String>,
-    /// Only of this instance, by its task's id; may be given more than once
+    /// Show only this instance, by task ID; repeatable
     #[arg(short, long = "instance", value_name = "TASK")]
     instances: Vec<String>,
-    /// Of a pod: only of this container
+    /// Show only this container of a pod
     #[arg(short, long, value_name = "NAME")]
     container: Option<String>,
-    /// Of the apps that a deployment changes, since it began
+    /// Show the apps that this deployment changes, since it started
     #[arg(long, value_name = "ID", conflicts_with = "id")]
     deployment: Option<String>,
-    /// Begin each line with its time
+    /// Prefix each line with its timestamp
     #[arg(short, long)]
     times: bool,
-    /// Do not say which instance a line is of
+    /// Do not prefix lines with their instance
     #[arg(long)]
     no_names: bool,
-    /// Leave lines as they are, with all that moves a terminal
+    /// Do not escape terminal control characters
     #[arg(long)]
     raw: bool,
 }
 
-const AFTER_HELP: &str = "\
-What an instance wrote is kept on its node for a day after its end, or as long as the agent's [evidence] says. A stream \
-that breaks is opened again behind the last line that came. `-o json` prints each line as one line of JSON.";
+const AFTER_HELP: &str = "A node keeps an instance's logs for a day after it exits, or as configured in the agent's [diagnostics] \
+         section. A broken stream reconnects and resumes after the last line. `-o json` prints each line as one line \
+         of JSON.";
 
 impl Logs {
-    /// All that a deployment's instances write.
+    /// Selects all logs of a deployment's instances.
     pub(crate) fn of_deployment(id: &str) -> Self {
         Self {
             id: None,
@@ -90,7 +90,7 @@ impl Logs {
         }
     }
 
-    /// Prints what has come since the last time.
+    /// Prints the lines that arrived since the last call.
     pub(crate) async fn print_new(&self, session: &mut Session<'_>, lines: &mut Stream) -> Result<()> {
         let tell = |session: &mut Session<'_>, event: &Event| {
             let lines: LogLines = serde_json::from_str(&event.data).unwrap_or_default();
@@ -114,11 +114,11 @@ impl Logs {
         if let Some(id) = &self.id {
             exists(session, id).await?;
         }
-        session.note("no lines");
+        session.note("no log lines");
         Ok(())
     }
 
-    /// The requested instances. A short id, as printed before each line, is completed from the running tasks.
+    /// Returns the requested instances, expanding short IDs from the running tasks.
     async fn full_task_ids(&self, session: &Session<'_>) -> Result<Vec<String>> {
         let mut ids = self.instances.clone();
         for id in ids.iter_mut().filter(|it| !it.contains('-')) {
@@ -130,7 +130,7 @@ impl Logs {
     fn request(&self) -> Request {
         let tail = self.tail.as_deref().or_else(|| self.follow.then_some(TAIL_WHEN_FOLLOWING));
         let some = [
-            // An app or a pod is all that there is in the group of its name.
+            // As a group, the ID of an app or pod selects only that app or pod.
             ("group", self.id.as_deref()),
             ("deployment", self.deployment.as_deref()),
             ("container", self.container.as_deref()),
@@ -172,11 +172,11 @@ impl Logs {
         Ok(())
     }
 
-    /// The source of a line: its instance, after the app's name unless only that app was requested.
+    /// Returns a line's prefix: its instance, preceded by the app unless only that app was requested.
     fn prefix(&self, session: &Session<'_>, line: &LoggedLine) -> String {
         let instance = name(session, line);
         let app = match self.id.as_deref().map(text::app_id) {
-            // A full task id starts with the app's id.
+            // A full task ID starts with the app's ID.
             _ if session.is_wide() => None,
             Some(id) => line.app.strip_prefix(id.trim_end_matches('/')).and_then(|it| it.strip_prefix('/')),
             None => (self.instances.len() != 1).then_some(line.app.as_str()),
@@ -198,7 +198,7 @@ fn print_json(session: &mut Session<'_>, lines: &LogLines) -> Result<()> {
     session.json_lines(lines.notices.iter().map(|it| json!({ "notice": it })))
 }
 
-/// Which instance a line is of.
+/// Returns the name of a line's instance.
 fn name(session: &Session<'_>, it: &LoggedLine) -> String {
     let id = if session.is_wide() { it.instance.as_str() } else { text::short_id(&it.instance) };
     match &it.container {
@@ -207,7 +207,7 @@ fn name(session: &Session<'_>, it: &LoggedLine) -> String {
     }
 }
 
-/// The same for all lines of an instance.
+/// Returns a stable color for a line's instance.
 fn tone(known: &mut Vec<String>, it: &LoggedLine) -> Tone {
     let at = known.iter().position(|known| *known == it.instance).unwrap_or_else(|| {
         known.push(it.instance.clone());
@@ -216,7 +216,7 @@ fn tone(known: &mut Vec<String>, it: &LoggedLine) -> Tone {
     TONES[at % TONES.len()]
 }
 
-/// Says so where nothing of this name is there, whose lines or measurements they might have been.
+/// Fails unless an app, pod or group has this ID.
 pub(crate) async fn exists(session: &Session<'_>, id: &str) -> Result<()> {
     let id = text::app_id(id);
     for kind in ["apps", "pods", "groups"] {
@@ -224,6 +224,6 @@ pub(crate) async fn exists(session: &Session<'_>, id: &str) -> Result<()> {
             return Ok(());
         }
     }
-    let err = Error::new(Kind::NotFound, format!("there is no app, pod or group {id}, and nothing of one"));
-    Err(err.hint("`ekiden app list` shows what there is"))
+    let err = Error::new(Kind::NotFound, format!("no app, pod or group named {id}, and no data for one"));
+    Err(err.hint("list apps with `ekiden app list`"))
 }

@@ -6,16 +6,16 @@ use crate::error::{Kind, Result};
 use crate::text;
 use clap::Args;
 
-/// Open the page of an app, a group, a deployment or a node in the browser; and print its address.
+/// Open an app, group, deployment or node in the web UI, and print its URL.
 #[derive(Clone, Debug, Args)]
 pub struct Open {
-    /// An app or a group such as /demo/web, or a deployment's id; without one, the page of all apps
+    /// An app or group such as /demo/web, or a deployment ID [default: the list of apps]
     #[arg(value_parser = text::id)]
     pub(crate) id: Option<String>,
-    /// The page of this node
+    /// Open this node's page
     #[arg(long, value_name = "NODE", conflicts_with = "id", value_parser = text::id)]
     node: Option<String>,
-    /// Only print the address
+    /// Only print the URL
     #[arg(long)]
     print: bool,
 }
@@ -31,20 +31,20 @@ impl Open {
         let address = format!("{}/ui/{page}", session.server()?);
         session.data(&format!("{address}\n"))?;
         if !self.print && !session.browse(&address) {
-            session.note("there is no browser here that could be told");
+            session.note("cannot open a browser on this host");
         }
         Ok(())
     }
 }
 
-/// The page of an app. What is none is taken for a group, whose page is that of all apps with a filter.
+/// Returns an app's page. Any other ID is treated as a group, which opens the filtered app list.
 async fn page_of(session: &Session<'_>, id: &str) -> String {
     let is_app = id != "/" && !matches!(status::summary(session, id).await, Err(err) if err.kind == Kind::NotFound);
     let path = text::percent(id);
     if is_app { format!("app{path}") } else { format!("apps?filter=group:{path}") }
 }
 
-/// Deployments are called by UUIDs.
+/// Deployment IDs are UUIDs.
 fn is_deployment(id: &str) -> bool {
     let lengths: Vec<usize> = id.split('-').map(str::len).collect();
     lengths == [8, 4, 4, 4, 12] && id.bytes().all(|it| it.is_ascii_hexdigit() || it == b'-')
@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_deployment_is_known_by_its_form() {
+    fn recognizes_deployment_ids() {
         assert!(is_deployment("12345678-9abc-8000-8000-000010000000"));
         for other in
             ["/demo/web", "web", "12345678-9abc-8000-8000-00001000000x", "/12345678-9abc-8000-8000-000010000000"]

@@ -5,14 +5,14 @@ use crate::error::{Error, Kind, Result};
 use clap::Args;
 use clap_mangen::Man as Page;
 
-/// Print the manual page of a verb, or write all of them into a directory.
+/// Print the man page of a command, or write all man pages to a directory.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Man {
-    /// The verb, such as `app scale`; without one, the program
-    #[arg(value_name = "VERB")]
+    /// The command, such as `app scale` [default: ekiden itself]
+    #[arg(value_name = "COMMAND")]
     words: Vec<String>,
-    /// Write a page for every verb here, such as ~/.local/share/man/man1
+    /// Write all man pages to this directory, such as ~/.local/share/man/man1
     #[arg(long, value_name = "DIR", conflicts_with = "words")]
     dir: Option<String>,
 }
@@ -26,7 +26,7 @@ impl Man {
             let written =
                 std::fs::create_dir_all(&path).and_then(|()| clap_mangen::generate_to(program.clone(), &path));
             written.map_err(|err| Error::new(Kind::Unexpected, format!("cannot write to {dir}: {err}")))?;
-            session.note(&format!("the pages are in {dir}"));
+            session.note(&format!("wrote man pages to {dir}"));
             return Ok(());
         }
         let mut program = program.clone();
@@ -34,8 +34,8 @@ impl Man {
         let mut command = &program;
         for word in &self.words {
             command = command.find_subcommand(word).ok_or_else(|| {
-                Error::new(Kind::NotFound, format!("there is no verb `{}`", self.words.join(" ")))
-                    .hint("`ekiden --help` lists all")
+                Error::new(Kind::NotFound, format!("unknown command `{}`", self.words.join(" ")))
+                    .hint("list all commands with `ekiden help --all`")
             })?;
         }
         let mut page = Vec::new();

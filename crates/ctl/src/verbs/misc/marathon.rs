@@ -1,4 +1,4 @@
-//! `ekiden marathon`: what users of `dcos marathon` type, as they type it.
+//! `ekiden marathon`: accepts the command lines of `dcos marathon`.
 
 use super::debug;
 use crate::client::session::Session;
@@ -8,31 +8,31 @@ use crate::verbs::apps::{app, delay, group, pod, task};
 use crate::verbs::deploying::deployment;
 use clap::Subcommand;
 
-/// The verbs of `dcos marathon`, which are the same without this word.
+/// The subcommands of `dcos marathon`. They also work without the prefix.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Marathon {
-    /// Apps
+    /// Manage apps
     #[command(subcommand)]
     App(app::App),
-    /// Why something waits
+    /// Show why launches are waiting
     #[command(subcommand)]
     Debug(debug::Debug),
-    /// The delay of launches after failures
+    /// Manage the launch backoff after failures
     #[command(subcommand)]
     Delay(delay::Delay),
-    /// Deployments
+    /// Manage deployments
     #[command(subcommand)]
     Deployment(deployment::Deployment),
-    /// Groups
+    /// Manage groups
     #[command(subcommand)]
     Group(group::Group),
-    /// The member that leads the cluster
+    /// Show or change the leader
     #[command(subcommand)]
     Leader(leader::Leader),
-    /// Pods
+    /// Manage pods
     #[command(subcommand)]
     Pod(pod::Pod),
-    /// Tasks
+    /// Manage tasks
     #[command(subcommand)]
     Task(task::Task),
 }

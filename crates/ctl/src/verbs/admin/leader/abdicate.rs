@@ -1,4 +1,4 @@
-//! `ekiden leader abdicate`.
+//! `ekiden leader step-down`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -6,15 +6,15 @@ use crate::error::Result;
 use crate::verbs::change;
 use clap::Args;
 
-/// Let another member lead; nothing that runs notices.
+/// Transfer leadership to another server. Running instances are not affected.
 #[derive(Clone, Debug, Args)]
 pub struct Abdicate {}
 
 impl Abdicate {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        session.confirm("Let another member lead?")?;
+        session.confirm("Transfer leadership to another server?")?;
         session.tell_empty(Request::delete("/v2/leader")).await?;
-        session.note("the leader abdicates; `ekiden leader show` says who leads then");
+        session.note("the leader is stepping down; run `ekiden leader show` to see the new one");
         change::done(session, "abdicated")
     }
 }

@@ -7,7 +7,7 @@ use crate::text;
 use clap::Args;
 use wire::v2::LeaderInfo;
 
-/// Print which member leads: the address of its API.
+/// Print the leader's API address.
 #[derive(Clone, Debug, Args)]
 pub struct Show {}
 

@@ -1,4 +1,4 @@
-//! `ekiden member list`.
+//! `ekiden server list`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -8,7 +8,7 @@ use crate::text;
 use clap::Args;
 use wire::v3;
 
-/// List members, each as it says itself. Any one of them answers, also where there is no leader.
+/// List servers with the status that each reports. Works without a leader.
 #[derive(Clone, Debug, Args)]
 pub struct List {}
 
@@ -18,7 +18,7 @@ impl List {
         let heading = ["ADDRESS", "STATUS", "ID", "ROLE", "APPLIED", "BEHIND", "CLOCK", "DISK FREE", "VERSION"];
         let wide = if session.is_wide() { &["TERM", "DIRECTORY"][..] } else { &[] };
         let heading = [&heading, wide, &[""]].concat();
-        session.list((&list.members, &value["members"]), |_| true, (&heading, row), "There are no members.")
+        session.list((&list.members, &value["members"]), |_| true, (&heading, row), "No servers.")
     }
 }
 
@@ -51,7 +51,7 @@ fn row(session: &Session<'_>, it: &v3::Member) -> Vec<Cell> {
     row
 }
 
-/// How far a clock is ahead of the others: `+0.1s`.
+/// Formats a clock offset: `+0.1s`.
 fn clock(ahead_ms: i64) -> String {
     format!("{:+.1}s", ahead_ms as f64 / 1000.0)
 }

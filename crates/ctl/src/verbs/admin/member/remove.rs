@@ -1,4 +1,4 @@
-//! `ekiden member remove`.
+//! `ekiden server remove`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -6,19 +6,19 @@ use crate::error::Result;
 use crate::verbs::change;
 use clap::Args;
 
-/// Remove a member for good. Its number is not given again: what it had on its disk counts for nothing any more.
+/// Permanently remove a server. Its ID is never reused, and its data directory can no longer be used.
 #[derive(Clone, Debug, Args)]
 pub struct Remove {
-    /// Its number, as `ekiden member list` shows it
+    /// The server ID, as shown by `ekiden server list`
     #[arg(value_name = "ID")]
     number: u64,
 }
 
 impl Remove {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        session.confirm(&format!("Remove member {} for good?", self.number))?;
+        session.confirm(&format!("Permanently remove server {}?", self.number))?;
         session.tell_empty(Request::delete(format!("/v3/members/{}", self.number))).await?;
-        session.note(&format!("member {} is removed; stop its process", self.number));
+        session.note(&format!("server {} removed; stop its process", self.number));
         change::done(session, "removed")
     }
 }

@@ -1,4 +1,4 @@
-//! Definitions as files: one for each app, in short forms.
+//! Exports definitions as app files, one per app.
 
 use super::marathon::Service;
 use crate::client::session::Session;
@@ -11,14 +11,14 @@ use crate::verbs::deploying::convert;
 use serde_json::Value;
 use std::path::{Component, Path, PathBuf};
 
-/// Writes them below a directory that has nothing yet. What is not taken stands there in Marathon's words, to be mended.
+/// Writes the files to an empty directory. Rejected definitions stay in Marathon's format, for the user to fix.
 pub(super) fn write(session: &mut Session<'_>, dir: &str, services: &[Service]) -> Result<()> {
     let root = session.path(dir);
     let failed = |err: std::io::Error| Error::new(Kind::Unexpected, format!("cannot write to {dir}: {err}"));
     std::fs::create_dir_all(&root).map_err(failed)?;
     if std::fs::read_dir(&root).map_err(failed)?.next().is_some() {
-        let err = Error::new(Kind::Locked, format!("{dir} is not empty: nothing was written"));
-        return Err(err.hint("name a new directory"));
+        let err = Error::new(Kind::Locked, format!("{dir} is not empty; nothing was written"));
+        return Err(err.hint("use a new or empty directory"));
     }
     for it in services {
         let (ending, text) = content(it);
@@ -26,7 +26,7 @@ pub(super) fn write(session: &mut Session<'_>, dir: &str, services: &[Service]) 
         std::fs::create_dir_all(path.parent().unwrap_or(&root)).map_err(failed)?;
         file::write(&path, &text)?;
         for why in &it.why {
-            session.note_toned("not taken: ", Tone::Bad, &format!("{}{}: {why}", it.id, ending));
+            session.note_toned("rejected: ", Tone::Bad, &format!("{}{}: {why}", it.id, ending));
         }
         for void in &it.void {
             session.note_toned("warning: ", Tone::Busy, &format!("{}: {void}", it.id));
@@ -45,14 +45,14 @@ fn content(it: &Service) -> (&'static str, String) {
     (".yaml", appfile::to_yaml(&convert::native(vec![(it.id.clone(), short)])))
 }
 
-/// `pay/api.yaml`. The id is somebody else's word: it leads out of no directory.
+/// Returns a relative path such as `pay/api.yaml`. The ID is untrusted, so it must not escape the directory.
 fn name(id: &str, ending: &str) -> Result<PathBuf> {
     let name = format!("{}{ending}", id.trim_matches('/'));
     let is_below = Path::new(&name).components().all(|it| matches!(it, Component::Normal(_)));
     if is_below && !id.contains('\0') {
         return Ok(name.into());
     }
-    Err(Error::new(Kind::Invalid, format!("{id} can be no file's name")))
+    Err(Error::new(Kind::Invalid, format!("{id} cannot be used as a file name")))
 }
 
 #[cfg(test)]
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_id_leads_out_of_the_directory() {
+    fn rejects_path_traversal() {
         assert_eq!(name("/pay/api", ".yaml").unwrap(), Path::new("pay/api.yaml"));
         for id in ["/../x", "/a/../../x", "/a\0b"] {
             assert!(name(id, ".yaml").is_err(), "{id}");

@@ -1,4 +1,4 @@
-//! What a live Marathon has: definitions, without all that it prints beside them.
+//! Reads definitions from a running Marathon, without their status fields.
 
 use super::Migrate;
 use crate::client::remote::{Remote, Request};
@@ -15,20 +15,20 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use wire::definition::{self, BESIDE};
 
-/// A Marathon that is asked, and never told anything.
+/// A read-only Marathon client.
 pub(super) struct Marathon(Remote);
 
 /// An app or a pod.
 #[derive(Clone, Debug)]
 pub(super) struct Service {
-    /// Its path, with its leading slash.
+    /// Its ID, with a leading slash.
     pub(super) id: String,
     pub(super) is_pod: bool,
-    /// In Marathon's words.
+    /// The Marathon definition.
     pub(super) definition: Map<String, Value>,
-    /// What of it is not taken, each with its place and what to do instead; empty where all of it is.
+    /// Why it cannot be migrated, with paths and fixes. Empty if it can.
     pub(super) why: Vec<String>,
-    /// What of it has no effect.
+    /// Fields that have no effect.
     pub(super) void: Vec<String>,
 }
 
@@ -46,14 +46,14 @@ struct Group {
     groups: Vec<Group>,
 }
 
-/// What apps depend on by their groups.
+/// The dependencies of each group, which its apps inherit.
 type Inherited = BTreeMap<String, Vec<String>>;
 
 impl Marathon {
     pub(super) fn new(session: &Session<'_>, asked: &Migrate) -> Result<Self> {
         let login = match &asked.marathon_login {
             Some(file) => Some(std::fs::read_to_string(session.path(file)).map_err(|err| {
-                Error::new(Kind::Usage, format!("the login for Marathon cannot be read: {err}")).at(file)
+                Error::new(Kind::Usage, format!("cannot read the Marathon credentials: {err}")).at(file)
             })?),
             None => session.var("MARATHON_LOGIN"),
         };
@@ -62,11 +62,11 @@ impl Marathon {
         Remote::new(&asked.marathon, &trust, None, header.as_deref()).map(Self)
     }
 
-    /// All that is in a group, or the one app or pod of this path.
+    /// Returns everything in a group, or the app or pod with this ID.
     pub(super) async fn services(&self, within: &str) -> Result<Vec<Service>> {
         let Apps { apps } = self.get(Request::get("/v2/apps")).await?;
         let pods = match self.get::<Vec<Map<String, Value>>>(Request::get("/v2/pods")).await {
-            // Before 1.4 there were none.
+            // Marathon has no pods before 1.4.
             Err(err) if err.kind == Kind::NotFound => Vec::new(),
             pods => pods?,
         };
@@ -77,7 +77,7 @@ impl Marathon {
         let mut found: Vec<Service> = apps.chain(pods.into_iter().map(pod)).collect();
         found.retain(|it| is_in(&it.id, &within));
         if found.is_empty() {
-            let err = Error::new(Kind::NotFound, format!("Marathon has neither an app nor a pod in {within}"));
+            let err = Error::new(Kind::NotFound, format!("Marathon has no apps or pods in {within}"));
             return Err(err.at(self.0.name()));
         }
         found.sort_by(|one, other| one.id.cmp(&other.id));
@@ -86,24 +86,24 @@ impl Marathon {
 
     async fn get<T: DeserializeOwned>(&self, request: Request) -> Result<T> {
         let answer = self.0.send(&request).await.map_err(|err| {
-            // What helps elsewhere is said of Ekiden's own servers.
+            // The default hints refer to Ekiden's servers.
             let hint = match err.kind {
-                Kind::Denied => "name a file with `user:password`, or with a token, by --marathon-login",
-                Kind::NotFound => "is this Marathon's own address? In DC/OS it ends with /service/marathon",
-                _ => "is this where Marathon answers? Write http:// or https://; its CA is named by --marathon-ca",
+                Kind::Denied => "pass a file with `user:password` or a token to --marathon-login",
+                Kind::NotFound => "check Marathon's URL; on DC/OS it ends with /service/marathon",
+                _ => "check Marathon's URL, including http:// or https://; to set its CA, use --marathon-ca",
             };
             err.hint(hint)
         })?;
         serde_json::from_slice(&answer).map_err(|err| {
-            let place = format!("{} of {}", request.line(), self.0.first_server());
-            let err = Error::new(Kind::Unexpected, format!("this is not what Marathon answers: {err}")).at(place);
-            err.hint("is it Marathon's own address? In DC/OS it ends with /service/marathon")
+            let place = format!("{} on {}", request.line(), self.0.first_server());
+            let err = Error::new(Kind::Unexpected, format!("unexpected response from Marathon: {err}")).at(place);
+            err.hint("check Marathon's URL; on DC/OS it ends with /service/marathon")
         })
     }
 }
 
 impl Service {
-    /// How many instances it shall have.
+    /// Sets the desired instance count.
     pub(super) fn set_instances(&mut self, n: u32) {
         if self.is_pod {
             self.definition.insert("scaling".to_owned(), json!({ "kind": "fixed", "instances": n }));
@@ -113,7 +113,7 @@ impl Service {
     }
 }
 
-/// A login as the request has it.
+/// Returns the `Authorization` header for the credentials.
 fn header(login: &str) -> String {
     if ["Basic ", "Bearer ", "token="].iter().any(|it| login.starts_with(it)) {
         login.to_owned()
@@ -131,12 +131,12 @@ fn collect(group: Group, into: &mut Inherited) {
     }
 }
 
-/// Whether a path is this one, or below it.
+/// Returns whether `id` is `group` or below it.
 fn is_in(id: &str, group: &str) -> bool {
     group == "/" || id.strip_prefix(group).is_some_and(|it| it.is_empty() || it.starts_with('/'))
 }
 
-/// An app as it is printed. Groups are no more here than their apps, so each takes over what its groups depend on.
+/// Converts an app from Marathon's response. Only apps are migrated, so each inherits its groups' dependencies.
 fn app(mut printed: Map<String, Value>, inherited: &Inherited) -> Service {
     let id = text::app_id(printed.get("id").and_then(Value::as_str).unwrap_or_default());
     let own = printed.get("dependencies").and_then(Value::as_array).into_iter().flatten();
@@ -149,7 +149,7 @@ fn app(mut printed: Map<String, Value>, inherited: &Inherited) -> Service {
     if !all.is_empty() {
         printed.insert("dependencies".to_owned(), all.into());
     }
-    // Read as any file with a definition that was printed.
+    // Parse it like a file that holds an API response.
     let (mut apps, mut faults) = appfile::read(&Value::Object(printed.clone()).to_string(), &Wish::default());
     let definition = match apps.pop() {
         Some(app) => {
@@ -169,7 +169,7 @@ fn told(fault: Fault) -> String {
     fault.hint.iter().fold(fault.what, |what, hint| format!("{what}; {hint}"))
 }
 
-/// A pod as it is printed, with all defaults of a pod here.
+/// Converts a pod from Marathon's response and fills in Ekiden's defaults.
 fn pod(mut printed: Map<String, Value>) -> Service {
     printed.shift_remove("version");
     let id = text::app_id(printed.get("id").and_then(Value::as_str).unwrap_or_default());
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_login_is_sent_as_who_is_asked_wants_it() {
+    fn builds_authorization_header() {
         for (login, expect) in [
             ("anna:secret", "Basic YW5uYTpzZWNyZXQ="),
             ("eyJ.x.y", "token=eyJ.x.y"),
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn an_app_depends_on_what_its_groups_depend_on_and_never_on_itself() {
+    fn inherits_group_dependencies_except_itself() {
         let groups = json!({ "id": "/", "groups": [
             { "id": "/pay", "dependencies": ["/db", "/pay/queue"], "groups": [{ "id": "/pay/queue" }] },
             { "id": "/payroll", "dependencies": ["/x"] },
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_taken_is_told_with_its_place_and_what_to_do() {
+    fn reports_unsupported_fields_with_path_and_fix() {
         let printed = json!({ "id": "/a", "cmd": "x", "gpus": 1, "tasksRunning": 1, "version": "2019", "odd": 1 });
         let app = read(&printed, &Inherited::new());
         assert!(app.why[0].starts_with("/gpus: 'gpus' is not supported: ") && app.why.len() == 1, "{:?}", app.why);

@@ -1,4 +1,4 @@
-//! What would become of each app and pod, by the word of the cluster; and how that is done.
+//! Plans a migration against the cluster and applies it.
 
 use super::Migrate;
 use super::marathon::Service;
@@ -17,23 +17,23 @@ use std::fmt::Write as _;
 use wire::v2::{DeploymentResult, Pod};
 use wire::v3::{Deployed, Plan, PlannedApp};
 
-/// What would happen.
+/// The plan for a migration.
 pub(super) struct Outlook {
-    /// What is asked for, of all apps together.
+    /// The deploy request for all apps.
     body: Map<String, Value>,
-    /// What would come of that.
+    /// The cluster's plan for that request.
     plan: Plan,
-    /// Pods that would be created or changed, each by itself.
+    /// The pods to create or update, one request each.
     pods: Vec<(Service, PlannedApp)>,
-    /// What is here already and differs, and stays as it is.
+    /// Existing apps and pods that differ but are left unchanged.
     kept: Vec<PlannedApp>,
-    /// What is not taken.
+    /// Apps and pods that cannot be migrated.
     pub(super) refused: Vec<Service>,
-    /// What has no effect here.
+    /// Fields that have no effect.
     void: Vec<String>,
 }
 
-/// What the cluster has: how many instances each app shall have, and its pods.
+/// The cluster's current apps, with their instance counts, and its pods.
 struct Here {
     apps: BTreeMap<String, u32>,
     pods: BTreeMap<String, Map<String, Value>>,
@@ -52,13 +52,13 @@ impl Here {
 }
 
 impl Outlook {
-    /// Has the cluster plan it.
+    /// Builds the plan by querying the cluster.
     pub(super) async fn of(session: &Session<'_>, services: Vec<Service>, asked: &Migrate) -> Result<Self> {
         let here = Here::look(session).await?;
         let void = services.iter().flat_map(|it| it.void.iter().map(|void| format!("{}: {void}", it.id))).collect();
         let (services, refused): (Vec<_>, Vec<_>) = services.into_iter().partition(|it| it.why.is_empty());
         let (pods, mut apps): (Vec<_>, Vec<_>) = services.into_iter().partition(|it| it.is_pod);
-        // Who has moved is scaled here, and stopped there.
+        // Keep the current instance counts: a migrated app is scaled up here and down in Marathon.
         for app in &mut apps {
             if let Some(n) = here.apps.get(&app.id) {
                 app.set_instances(*n);
@@ -89,8 +89,8 @@ impl Outlook {
         }
     }
 
-    /// Asks for the plan of all apps, and puts aside what is refused or stays as it is, until one is left that does what is
-    /// wanted and nothing else.
+    /// Requests a plan repeatedly, dropping apps that are rejected or must stay unchanged, until it has only the
+    /// requested changes.
     async fn plan_apps(&mut self, session: &Session<'_>, mut apps: Vec<Service>, asked: &Migrate) -> Result<()> {
         while !apps.is_empty() {
             self.body = body(&apps, asked);
@@ -103,7 +103,7 @@ impl Outlook {
                     continue;
                 }
             };
-            // What a deployment that is taken over had begun elsewhere is finished by it, and was not asked for.
+            // The plan also finishes the unrelated changes of any deployment that it overrides.
             let ids: BTreeSet<&str> = apps.iter().map(|it| it.id.as_str()).collect();
             let is_wanted = |it: &PlannedApp| match it.action.as_str() {
                 "create" => true,
@@ -114,7 +114,7 @@ impl Outlook {
             if others.is_empty() {
                 let unchanged = self.plan.unchanged.drain(..).chain(plan.unchanged).collect();
                 self.plan = Plan { apps: wanted, unchanged, ..plan };
-                // Of an app in a long list its number says nothing.
+                // Replace the app's index with its ID.
                 for it in &mut self.plan.warnings {
                     if let Some((n, rest)) = place(&it.path) {
                         it.path = format!("{}{rest}", apps.get(n).map_or("", |it| &it.id));
@@ -123,7 +123,7 @@ impl Outlook {
                 return Ok(());
             }
             apps.retain(|it| others.iter().all(|other| other.id != it.id));
-            // What a deployment under way is still making of it is as wanted.
+            // An app that a running deployment is still applying counts as unchanged.
             let (finishing, kept): (Vec<_>, Vec<_>) = others.into_iter().partition(|it| it.action == "finish");
             self.plan.unchanged.extend(finishing.into_iter().map(|it| it.id));
             self.kept.extend(kept);
@@ -131,14 +131,14 @@ impl Outlook {
         Ok(())
     }
 
-    /// How many would be created, and how many changed.
+    /// Returns the number of creations and updates.
     pub(super) fn counts(&self) -> (usize, usize) {
         let all = || asked_for(&self.plan).chain(self.pods.iter().map(|it| &it.1));
         let n_new = all().filter(|it| it.action == "create").count();
         (n_new, all().count() - n_new)
     }
 
-    /// For people.
+    /// Formats the plan as text.
     pub(super) fn print(&self, session: &Session<'_>) -> String {
         let mut said = plan::print(session, &self.plan);
         let mut tell = |id: &str, (tone, word): (Tone, &str), more: &str, lines: &[String]| {
@@ -149,14 +149,14 @@ impl Outlook {
         };
         for (pod, it) in &self.pods {
             let tone = if it.action == "create" { Tone::Good } else { Tone::Busy };
-            let more = format!("  a pod of {}", text::count(scaling(&pod.definition) as usize, "instance"));
+            let more = format!("  pod with {}", text::count(scaling(&pod.definition) as usize, "instance"));
             tell(&pod.id, (tone, it.action.as_str()), &more, &diff::lines(&it.diff));
         }
         for it in &self.kept {
-            tell(&it.id, (Tone::Busy, "differs"), "  and stays; --update changes it", &diff::lines(&it.diff));
+            tell(&it.id, (Tone::Busy, "differs"), "  and is left unchanged; use --update to change it", &diff::lines(&it.diff));
         }
         for it in &self.refused {
-            tell(&it.id, (Tone::Bad, "not taken"), "", &it.why);
+            tell(&it.id, (Tone::Bad, "rejected"), "", &it.why);
         }
         for it in &self.void {
             let _ = writeln!(said, "{} {}", session.paint(Tone::Busy, "!"), text::line(it));
@@ -164,7 +164,7 @@ impl Outlook {
         said
     }
 
-    /// For programs.
+    /// Formats the plan as JSON.
     pub(super) fn json(&self) -> Value {
         let refused = self.refused.iter().map(|it| json!({ "id": it.id, "why": it.why }));
         json!({
@@ -176,7 +176,7 @@ impl Outlook {
         })
     }
 
-    /// Does it: first the pods, on which apps may depend.
+    /// Applies the plan. Pods go first, because apps may depend on them.
     pub(super) async fn carry_out(&mut self, session: &mut Session<'_>, force: bool) -> Result<Vec<Accepted>> {
         let mut accepted = Vec::new();
         for (mut it, planned) in std::mem::take(&mut self.pods) {
@@ -190,7 +190,7 @@ impl Outlook {
                 Ok((pod, _)) => accepted.push(pod::accepted(session, &pod.id, &pod.version, did)),
                 Err(err) if is_about_it(&err) => {
                     it.why = reasons(&err);
-                    session.note_toned("not taken: ", Tone::Bad, &format!("{}: {}", it.id, it.why.join("; ")));
+                    session.note_toned("rejected: ", Tone::Bad, &format!("{}: {}", it.id, it.why.join("; ")));
                     self.refused.push(it);
                 }
                 Err(err) => return Err(err),
@@ -199,7 +199,7 @@ impl Outlook {
         if self.plan.apps.is_empty() {
             return Ok(accepted);
         }
-        // As it was shown, or not at all.
+        // Apply exactly the plan that was shown, or fail.
         self.body.insert("plan".to_owned(), self.plan.token.clone().into());
         let (deployed, _) = session.ask::<Deployed>(deploy::request(&self.body, deploy::random_key())).await?;
         for it in asked_for(&self.plan) {
@@ -212,17 +212,17 @@ impl Outlook {
     }
 }
 
-/// What is done because it was asked for; the rest belongs to a deployment that is taken over.
+/// Returns the requested changes, without those of an overridden deployment.
 fn asked_for(plan: &Plan) -> impl Iterator<Item = &PlannedApp> {
     plan.apps.iter().filter(|it| it.action != "finish")
 }
 
-/// How many instances a pod is to have.
+/// Returns a pod's instance count.
 fn scaling(pod: &Map<String, Value>) -> u32 {
     pod.get("scaling").and_then(|it| it.get("instances")?.as_u64()).unwrap_or(0) as u32
 }
 
-/// What is asked for, of these apps.
+/// Builds the deploy request for these apps.
 fn body(apps: &[Service], asked: &Migrate) -> Map<String, Value> {
     let apps = apps.iter().map(|it| Value::Object(it.definition.clone())).collect();
     let comment = format!("from Marathon at {}", asked.marathon);
@@ -236,8 +236,8 @@ async fn ask(session: &Session<'_>, body: &Map<String, Value>) -> Result<Plan> {
     Ok(session.ask::<Plan>(Request::post("/v3/plan", Value::Object(body.clone()).to_string())).await?.0)
 }
 
-/// Which apps an answer refuses. Some rules are told of the first that breaks them, and without its place: then each is
-/// asked for alone.
+/// Finds the apps that caused an error. Some rules report only the first violation and no path; each app is then
+/// planned on its own.
 async fn refused(session: &Session<'_>, apps: &[Service], asked: &Migrate, err: Error) -> Result<Vec<Service>> {
     if !is_about_it(&err) {
         return Err(err);
@@ -257,12 +257,12 @@ async fn refused(session: &Session<'_>, apps: &[Service], asked: &Migrate, err: 
         }
     }
     if found.is_empty() {
-        return Err(err.hint("each would be taken alone: `--group` brings a part"));
+        return Err(err.hint("each app is accepted on its own; migrate them in parts with `--group`"));
     }
     Ok(found.into_iter().map(|(n, why)| Service { why, ..apps[n].clone() }).collect())
 }
 
-/// Whether a refusal is about what was asked for, so that others may be taken.
+/// Returns whether an error concerns a specific definition, so that others may still succeed.
 fn is_about_it(err: &Error) -> bool {
     matches!(err.kind, Kind::Invalid | Kind::Locked | Kind::Denied | Kind::NotFound)
 }
@@ -273,7 +273,7 @@ fn reasons(err: &Error) -> Vec<String> {
     if places.is_empty() { vec![err.what.to_string()] } else { places }
 }
 
-/// The number of an app, and the place in it: `/apps(17)/cpus`.
+/// Splits `/apps(17)/cpus` into the app's index and the remaining path.
 fn place(path: &str) -> Option<(usize, &str)> {
     let (n, rest) = path.strip_prefix("/apps(")?.split_once(')')?;
     Some((n.parse().ok()?, rest))

@@ -1,4 +1,4 @@
-//! `ekiden node cordon` and `uncordon`, and what `drain` shares with them.
+//! `ekiden node cordon` and `uncordon`, and the options shared with `drain`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -10,29 +10,29 @@ use clap::Args;
 use serde_json::{Value, json};
 use wire::v3;
 
-/// Close a node for new instances; those that are there stay.
+/// Stop scheduling new instances on a node. Existing instances keep running.
 #[derive(Clone, Debug, Args)]
 pub struct Cordon {
-    /// Its name
+    /// The node name
     #[arg(value_name = "NODE", value_parser = text::id)]
     id: String,
     #[command(flatten)]
     terms: Terms,
 }
 
-/// What is said of a node when it is closed.
+/// The options of a cordon.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Terms {
-    /// Why, for whoever wonders
-    #[arg(long, value_name = "WHY")]
+    /// The reason, which other users see
+    #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
-    /// Open it again by itself after so long
+    /// Uncordon the node automatically after this time
     #[arg(long = "for", value_name = "TIME", value_parser = lock::lasts)]
     lasts: Option<String>,
 }
 
 impl Terms {
-    /// Closes the node.
+    /// Cordons the node, and drains it if `drain` is set.
     pub(crate) async fn close(&self, session: &Session<'_>, id: &str, drain: bool) -> Result<(v3::Node, Value)> {
         let body = json!({ "drain": drain, "reason": self.reason, "for": self.lasts });
         session.ask(Request::put(format!("{}/cordon", super::path(id)), body.to_string())).await
@@ -47,15 +47,15 @@ impl Cordon {
             None => format!("until `ekiden node uncordon {}`", self.id),
         };
         let stay = text::count(node.n_instances as usize, "instance");
-        session.note(&format!("{} takes nothing new {until}; {stay} on it", self.id));
+        session.note(&format!("{} is cordoned {until}; it has {stay}", self.id));
         if session.is_json() { session.json(&value) } else { Ok(()) }
     }
 }
 
-/// Open a node that was cordoned or drained. What has left it does not come back by itself.
+/// Resume scheduling on a cordoned or drained node. Instances that were moved do not return automatically.
 #[derive(Clone, Debug, Args)]
 pub struct Uncordon {
-    /// Its name
+    /// The node name
     #[arg(value_name = "NODE", value_parser = text::id)]
     id: String,
 }
@@ -63,7 +63,7 @@ pub struct Uncordon {
 impl Uncordon {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         session.tell_empty(Request::delete(format!("{}/cordon", super::path(&self.id)))).await?;
-        session.note(&format!("{} takes instances", self.id));
+        session.note(&format!("{} uncordoned", self.id));
         change::done(session, "open")
     }
 }

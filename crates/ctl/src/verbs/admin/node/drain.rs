@@ -10,29 +10,29 @@ use clap::Args;
 use std::time::{Duration, Instant};
 use wire::v3;
 
-/// Move a node's instances to other nodes, and close it for new ones.
+/// Cordon a node and move its instances to other nodes.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Drain {
-    /// Its name
+    /// The node name
     #[arg(value_name = "NODE", value_parser = text::id)]
     id: String,
     #[command(flatten)]
     terms: Terms,
-    /// Say what would be done, and do nothing
+    /// Show the planned moves without changing anything
     #[arg(long)]
     dry_run: bool,
-    /// End at once, while the instances move
+    /// Return immediately, while the instances move
     #[arg(long, conflicts_with = "dry_run")]
     no_wait: bool,
-    /// Wait for so long at most; the instances go on moving
+    /// The maximum time to wait; the drain continues after a timeout
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = wire::time::parse_duration)]
     timeout: Duration,
 }
 
-const AFTER_HELP: &str = "\
-An instance goes when its successor serves elsewhere, so that no app falls below what its definition allows. What cannot \
-go is named first, with the reason: it stays, and the end is exit code 8. `ekiden node uncordon` cancels it.";
+const AFTER_HELP: &str = "Each instance stops only once its replacement is healthy on another node, so no app drops below its minimum \
+         healthy capacity. Instances that cannot move are listed first with the reason. They stay on the node, and \
+         the command exits with code 8. `ekiden node uncordon` cancels the drain.";
 
 impl Drain {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -50,7 +50,7 @@ impl Drain {
         }
         self.terms.close(session, &self.id, true).await?;
         if self.no_wait {
-            session.note(&format!("{} is being drained", self.id));
+            session.note(&format!("draining {}", self.id));
             return Ok(());
         }
         self.follow(session).await
@@ -66,19 +66,19 @@ impl Drain {
         }
         for it in &plan.moves {
             let to = it.to.iter().map(|(node, n)| if *n == 1 { node.clone() } else { format!("{node} ({n})") });
-            session.note(&format!("{}  goes to {}", it.app, to.collect::<Vec<_>>().join(", ")));
+            session.note(&format!("{}  moves to {}", it.app, to.collect::<Vec<_>>().join(", ")));
         }
         for it in &plan.stays {
             let n = text::count(it.instances as usize, "instance");
             session.note_toned("! ", Tone::Busy, &format!("{}  {n} cannot move: {}", it.app, it.why));
             if let Some(first) = it.suggestions.first() {
                 let how = first.command.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
-                session.note(&format!("   it could with {}{how}", first.what));
+                session.note(&format!("   it could move with {}{how}", first.what));
             }
         }
     }
 
-    /// Waits until nothing is left that can go.
+    /// Waits until no movable instances are left.
     async fn follow(&self, session: &mut Session<'_>) -> Result<()> {
         let begun = Instant::now();
         let mut told = None;
@@ -90,22 +90,22 @@ impl Drain {
                 return Ok(());
             }
             if node.cordon.as_ref().is_none_or(|it| !it.drain) {
-                return Err(Error::new(Kind::Overtaken, format!("somebody has opened {} again", self.id)));
+                return Err(Error::new(Kind::Overtaken, format!("the drain of {} was cancelled", self.id)));
             }
             if told.replace(left) != Some(left) {
                 session.note(&format!("{} on {}", text::count(left as usize, "instance"), self.id));
-                // What it says of those that stay is played by the server, so it is asked only where something happened.
+                // The server simulates the drain to build this plan, so request it only after a change.
                 let (plan, _) = self.plan(session).await?;
                 let stay: u32 = plan.stays.iter().map(|it| it.instances).sum();
                 if stay >= left {
                     self.tell(session, &plan);
-                    let what = format!("{} of {} cannot move", text::count(stay as usize, "instance"), self.id);
-                    return Err(Error::new(Kind::CannotPlace, what).hint("the node takes nothing new all the same"));
+                    let what = format!("{} on {} cannot move", text::count(stay as usize, "instance"), self.id);
+                    return Err(Error::new(Kind::CannotPlace, what).hint("the node stays cordoned"));
                 }
             }
             let Some(rest) = self.timeout.checked_sub(begun.elapsed()) else {
                 let what = format!("{} still has {}", self.id, text::count(left as usize, "instance"));
-                let help = format!("they go on moving; `ekiden node uncordon {}` would end that", self.id);
+                let help = format!("the drain continues; cancel it with `ekiden node uncordon {}`", self.id);
                 return Err(Error::new(Kind::TimedOut, what).hint(help));
             };
             tokio::time::sleep(session.pace().look.min(rest)).await;

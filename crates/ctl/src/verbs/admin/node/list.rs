@@ -9,11 +9,11 @@ use clap::Args;
 use std::collections::BTreeMap;
 use wire::v3;
 
-/// List nodes: what they have, what of it is used, and whether they take instances.
+/// List nodes with their status, capacity and usage.
 #[derive(Clone, Debug, Args)]
 pub struct List {}
 
-/// The attributes that say what kind of machine a node is, and what it costs.
+/// The attributes that hold a node's machine type and price.
 const PROFILE: &str = "profile";
 const PRICE: &str = "price_per_hour";
 
@@ -26,7 +26,7 @@ impl List {
         let wide = if session.is_wide() { &["DISK", "PORTS", "VERSIONS", "ATTRIBUTES"][..] } else { &[] };
         let heading = [&heading, profile, wide, &[""]].concat();
         let rows = (&heading[..], |session: &Session<'_>, it: &v3::Node| row(session, it, has_profiles));
-        let nothing = "There are no nodes. `ekiden agent` makes one of a machine.";
+        let nothing = "No nodes. Run `ekiden agent` on a host to add one.";
         session.list((&list.nodes, &value["nodes"]), |_| true, rows, nothing)
     }
 }

@@ -9,31 +9,31 @@ use crate::verbs::change;
 use clap::Args;
 use wire::v3;
 
-/// Make containers that no assignment covers instances of their apps again. None of them is restarted.
+/// Adopt orphaned containers as instances of their apps, without restarting them.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Adopt {
-    /// Their ids, or ends of them, as `ekiden orphan list` prints
+    /// Orphan IDs or ID suffixes, as shown by `ekiden orphan list`
     #[arg(required_unless_present = "all", conflicts_with = "all", value_name = "ID", value_parser = text::id)]
     ids: Vec<String>,
-    /// All there are
+    /// Adopt all orphans
     #[arg(long)]
     all: bool,
-    /// Say what would be done, and do nothing
+    /// Show what would be adopted without changing anything
     #[arg(long)]
     dry_run: bool,
 }
 
-const AFTER_HELP: &str = "\
-For after a cluster was restored from a backup that is older than they are. An app that the backup lacks comes back as they \
-run it; one that it has goes on as the newest of them, with as many instances as ran then. What cannot be adopted is named \
-with the reason, runs on, and the end is exit code 8.";
+const AFTER_HELP: &str = "Use this after restoring a backup that is older than the containers. An app that is missing from the backup \
+         is recreated from its containers. An existing app takes the definition of its newest container and the \
+         instance count from that time.\n\nOrphans that cannot be adopted are listed with the reason and keep \
+         running, and the command exits with code 8.";
 
 impl Adopt {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let (list, _) = session.ask::<v3::OrphanList>(Request::get("/v3/orphans")).await?;
         if list.orphans.is_empty() && self.all {
-            session.note("There are no orphans.");
+            session.note("No orphans.");
             return change::done(session, "adopted");
         }
         let ids = super::find(&list, &self.ids)?;
@@ -48,11 +48,11 @@ impl Adopt {
         }
         let n = n_adopted(&plan);
         if n == 0 {
-            return Err(Error::new(Kind::CannotPlace, "none of them can be adopted").hint("they run on as they are"));
+            return Err(Error::new(Kind::CannotPlace, "no orphan can be adopted").hint("they keep running unchanged"));
         }
         session.confirm(&format!("Adopt {}?", text::count(n, "orphan")))?;
         let (done, _) = session.ask::<v3::Adoption>(with_ids(Request::post(PATH, ""))).await?;
-        // Of what has changed since it was said.
+        // Report rejections that were not in the plan.
         for it in done.apps.iter().filter(|it| it.refused.is_some() && !plan.apps.contains(it)) {
             tell_app(session, it);
         }
@@ -60,7 +60,7 @@ impl Adopt {
         session.note_toned("✓ ", Tone::Good, &format!("{} adopted", text::count(n, "orphan")));
         if n_left > 0 {
             let what = format!("{} not adopted", text::count(n_left, "orphan"));
-            return Err(Error::new(Kind::CannotPlace, what).hint("they run on as they are"));
+            return Err(Error::new(Kind::CannotPlace, what).hint("they keep running unchanged"));
         }
         change::done(session, "adopted")
     }
@@ -90,9 +90,9 @@ fn tell_app(session: &mut Session<'_>, it: &v3::AdoptedApp) {
     if let Some(why) = &it.refused {
         return session.note_toned("! ", Tone::Busy, &format!("{}  {n} cannot be adopted: {}", it.id, why.detail));
     }
-    let how = if it.returns { "comes back" } else { "goes on" };
-    let mut what = format!("{}  {how} with {n} of {}, {} wanted", it.id, it.image, it.instances);
-    for (n, word) in [(it.started, "started"), (it.stopped, "stopped that took their places")] {
+    let how = if it.returns { "is recreated" } else { "continues" };
+    let mut what = format!("{}  {how} with {n} of {}, {} desired", it.id, it.image, it.instances);
+    for (n, word) in [(it.started, "started"), (it.stopped, "stopped (replacements)")] {
         if n > 0 {
             what = format!("{what}, {} {word}", text::count(n as usize, "instance"));
         }

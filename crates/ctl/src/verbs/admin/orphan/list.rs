@@ -7,8 +7,8 @@ use crate::output::table::{Cell, Tone};
 use clap::Args;
 use wire::v3;
 
-/// List containers that no assignment covers: their node was forgotten, or their app deleted, while the agent was away.
-/// They are left as they are until `ekiden orphan remove`.
+/// List orphaned containers. A container is orphaned if its node was removed, or its app deleted, while the agent was
+/// offline. It is left alone until you run `ekiden orphan remove`.
 #[derive(Clone, Debug, Args)]
 pub struct List {}
 
@@ -16,7 +16,7 @@ impl List {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let (list, value) = session.ask::<v3::OrphanList>(Request::get("/v3/orphans")).await?;
         let rows = (&["ID", "APP", "NODE", "STATUS", "SINCE", "WHY"][..], row);
-        session.list((&list.orphans, &value["orphans"]), |_| true, rows, "There are no orphans.")
+        session.list((&list.orphans, &value["orphans"]), |_| true, rows, "No orphans.")
     }
 }
 
@@ -24,7 +24,7 @@ fn row(_: &Session<'_>, orphan: &v3::Orphan) -> Vec<Cell> {
     let (status, tone) = match (orphan.removing, orphan.running) {
         (true, _) => ("removing", Tone::Busy),
         (false, true) => ("running", Tone::Bad),
-        (false, false) => ("ended", Tone::Busy),
+        (false, false) => ("exited", Tone::Busy),
     };
     vec![
         (&orphan.id).into(),

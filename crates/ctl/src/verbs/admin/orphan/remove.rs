@@ -8,13 +8,13 @@ use crate::verbs::change;
 use clap::Args;
 use wire::v3;
 
-/// End containers that no assignment covers, and remove them. Nothing else ever does.
+/// Stop and remove orphaned containers. Ekiden never does this automatically.
 #[derive(Clone, Debug, Args)]
 pub struct Remove {
-    /// Their ids, or ends of them, as `ekiden orphan list` prints
+    /// Orphan IDs or ID suffixes, as shown by `ekiden orphan list`
     #[arg(required_unless_present = "all", conflicts_with = "all", value_name = "ID", value_parser = text::id)]
     ids: Vec<String>,
-    /// All there are
+    /// Remove all orphans
     #[arg(long)]
     all: bool,
 }
@@ -24,24 +24,24 @@ impl Remove {
         let (list, _) = session.ask::<v3::OrphanList>(Request::get("/v3/orphans")).await?;
         let mut ids = Vec::new();
         if self.all {
-            // After a restore they may be all that serves.
+            // After a restore, orphans may be the only instances that serve traffic.
             let n = list.orphans.iter().filter(|it| it.running && !it.removing).count();
             if n > 0 {
-                let are = if n == 1 { "1 of them runs".to_owned() } else { format!("{n} of them run") };
-                session.confirm(&format!("End and remove all orphans? {are}: `ekiden orphan list` says why."))?;
+                let are = if n == 1 { "1 is still running".to_owned() } else { format!("{n} are still running") };
+                session.confirm(&format!("Stop and remove all orphans? {are}; see `ekiden orphan list`."))?;
             }
             ids.extend(list.orphans.iter().map(|it| it.id.clone()));
         }
         ids.extend(super::find(&list, &self.ids)?);
-        // One container may be on the lists of two nodes that share an engine.
+        // Two nodes that share a Docker daemon may list the same container.
         ids.sort_unstable();
         ids.dedup();
         if ids.is_empty() {
-            session.note("There are no orphans.");
+            session.note("No orphans.");
         }
         for id in &ids {
             session.tell_empty(Request::delete(format!("/v3/orphans/{id}"))).await?;
-            session.note(&format!("{id} is ended and removed by its node's agent"));
+            session.note(&format!("{id} will be stopped and removed by its node's agent"));
         }
         change::done(session, "removing")
     }

@@ -9,16 +9,16 @@ use crate::verbs::change::{self, Accepted, Wait};
 use clap::Args;
 use wire::v2::DeploymentResult;
 
-/// Create a group, with the apps and groups in it, from a file; there must not be one of its id.
+/// Create a group and its contents from a file. Fails if the group already exists.
 #[derive(Clone, Debug, Args)]
 pub struct Add {
-    /// One group in Marathon's words, in YAML or JSON; `-` is stdin
+    /// A Marathon group definition, in YAML or JSON; `-` reads stdin
     #[arg(default_value = "-")]
     file: String,
-    /// Its id, where the file has none
+    /// The group ID, if the file has none
     #[arg(long, value_name = "ID", value_parser = text::id)]
     id: Option<String>,
-    /// Take over from deployments under way
+    /// Override running deployments
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -34,7 +34,7 @@ impl Add {
         let id = self.id.as_deref().or_else(|| given["id"].as_str()).map(text::app_id);
         let id = id.ok_or_else(|| {
             let err = Error::new(Kind::Invalid, "the group has no id").at(&source.file);
-            err.hint("a group looks like {\"id\": \"/demo\", \"apps\": […]}; --id names it too")
+            err.hint("a group looks like {\"id\": \"/demo\", \"apps\": […]}; you can also pass --id")
         })?;
         let path = self.id.as_deref().map_or_else(|| "/v2/groups".to_owned(), super::path);
         let request = self.care.ask(Request::post(path, source.body()).with_flag("force", self.force));

@@ -9,10 +9,10 @@ use crate::text;
 use clap::Args;
 use serde_json::Value;
 
-/// List groups, and what is in each at any depth.
+/// List groups with the number of apps and pods that they contain at any depth.
 #[derive(Clone, Debug, Args)]
 pub struct List {
-    /// Only this group and those in it
+    /// List only this group and its subgroups
     #[arg(value_parser = text::id)]
     id: Option<String>,
 }
@@ -29,11 +29,11 @@ impl List {
         for it in root.all() {
             table.row(row(session, it));
         }
-        session.table(&table, "There are no groups.")
+        session.table(&table, "No groups.")
     }
 }
 
-/// Every group of a tree, without those in it: they come behind.
+/// Flattens a tree of groups, parents first.
 fn flat(group: &Value) -> Vec<Value> {
     let mut own = group.clone();
     let inner = own.as_object_mut().and_then(|it| it.shift_remove("groups"));

@@ -10,17 +10,17 @@ use crate::verbs::change::{self, Accepted, Wait};
 use clap::Args;
 use wire::v2::DeploymentResult;
 
-/// Remove a group and all that is in it. Where nobody can be asked, more than one app is removed only with --yes or
-/// --removes.
+/// Remove a group and everything in it. Without a terminal, removing more than one app requires --yes or
+/// --expect-count.
 #[derive(Clone, Debug, Args)]
 pub struct Remove {
     /// The group, such as /demo
     #[arg(value_parser = text::id)]
     id: String,
-    /// So many apps and pods are in it: where there are more or fewer, nothing is removed
+    /// Remove nothing unless the group contains exactly this many apps and pods
     #[arg(long, value_name = "N")]
     removes: Option<usize>,
-    /// Take over from deployments under way
+    /// Override running deployments
     #[arg(long)]
     force: bool,
     #[command(flatten)]

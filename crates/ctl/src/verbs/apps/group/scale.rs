@@ -9,16 +9,16 @@ use clap::Args;
 use serde_json::json;
 use wire::v2::DeploymentResult;
 
-/// Multiply the instances of every app in a group; the product is rounded up.
+/// Scale every app in a group by a factor, rounding up.
 #[derive(Clone, Debug, Args)]
 pub struct Scale {
     /// The group, such as /demo
     #[arg(value_parser = text::id)]
     id: String,
-    /// By how much: 2 doubles, 0.5 halves, 0 stops all
+    /// The factor: 2 doubles, 0.5 halves and 0 stops all instances
     #[arg(value_parser = factor, allow_negative_numbers = true)]
     factor: f64,
-    /// Take over from deployments under way
+    /// Override running deployments
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -40,6 +40,6 @@ impl Scale {
 }
 
 fn factor(typed: &str) -> Result<f64, String> {
-    let wrong = || format!("`{typed}` is no factor: write 2 or 0.5");
+    let wrong = || format!("`{typed}` is not a valid factor; expected a number such as 2 or 0.5");
     typed.parse().ok().filter(|it: &f64| it.is_finite() && *it >= 0.0).ok_or_else(wrong)
 }

@@ -13,13 +13,13 @@ use clap::Args;
 use std::collections::BTreeMap;
 use wire::v3::AppStatus;
 
-/// Show one group and what is in it, at any depth.
+/// Show a group and its contents, at any depth.
 #[derive(Clone, Debug, Args)]
 pub struct Show {
     /// The group, such as /demo
     #[arg(value_parser = text::id)]
     id: String,
-    /// Print what it was at this version instead
+    /// Print the definition of this version instead
     #[arg(long, alias = "group-version", value_name = "VERSION")]
     version: Option<String>,
 }
@@ -57,7 +57,7 @@ impl Show {
                 table.row(row(session, [&it.id, "pod", &running], &how, &it.spec.version));
             }
         }
-        session.table(&table, "There is nothing in it.")
+        session.table(&table, "The group is empty.")
     }
 }
 

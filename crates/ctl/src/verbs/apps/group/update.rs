@@ -14,26 +14,26 @@ use serde::Deserialize;
 use serde_json::Value;
 use wire::v2::{DeploymentResult, DeploymentStep};
 
-/// Change a group from a file, or by key=value; what is given replaces all of its kind.
+/// Update a group with key=value pairs or from a file. Each field that you set is replaced whole.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Update {
     /// The group, such as /demo
     #[arg(value_parser = text::id)]
     id: String,
-    /// What to change
+    /// The fields to set
     #[arg(value_name = "KEY=VALUE")]
     properties: Vec<String>,
-    /// What to change, by Marathon's names, in YAML or JSON; `-`, the default without KEY=VALUE, is stdin
+    /// A YAML or JSON file with the Marathon fields to change; `-` reads stdin, the default without KEY=VALUE
     #[arg(short, long, conflicts_with = "properties")]
     file: Option<String>,
-    /// Only print what would be done
+    /// Print the steps without changing anything
     #[arg(long, alias = "dryRun")]
     dry_run: bool,
-    /// So many apps and pods are removed by it: where it would remove more or fewer, nothing is done
+    /// Change nothing unless the update removes exactly this many apps and pods
     #[arg(long, value_name = "N")]
     removes: Option<usize>,
-    /// Take over from deployments under way
+    /// Override running deployments
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -42,11 +42,10 @@ pub struct Update {
     wait: Wait,
 }
 
-const AFTER_HELP: &str = "\
-`apps` and `groups`, where they are given, are all that there is: an app that is not listed is removed. What is not \
-given stays as it is. Where nobody can be asked, more than one app is removed only with --yes or --removes.";
+const AFTER_HELP: &str = "If you set `apps` or `groups`, the list is complete: anything not in it is removed. Omitted fields are \
+         unchanged. Without a terminal, removing more than one app requires --yes or --expect-count.";
 
-/// What a dry run answers (RAML `DeploymentSteps`).
+/// The response to a dry run (RAML `DeploymentSteps`).
 #[derive(Debug, Deserialize)]
 struct Steps {
     steps: Vec<DeploymentStep>,
@@ -88,20 +87,21 @@ impl Update {
     }
 }
 
-/// Whether a deployment has no changes and made no new version. The update has been accepted, so a failed query is no error.
+/// Returns whether a deployment has no changes and created no new version. The update has been accepted, so a failed
+/// query is not an error.
 async fn changed_nothing(session: &Session<'_>, result: &DeploymentResult) -> bool {
     let request = Request::get(format!("/v3/deployments/{}", result.deployment_id));
     let deployment = session.ask::<wire::v3::Deployment>(request).await;
     deployment.is_ok_and(|(it, _)| it.changes.is_empty() && it.version != result.version)
 }
 
-/// Whether a change says what there is in the group, or was: what it does not name is removed.
+/// Returns whether an update replaces the group's contents, which can remove apps.
 fn may_remove(body: &str) -> bool {
     let body: Value = serde_json::from_str(body).unwrap_or_default();
     ["apps", "groups", "pods", "version"].iter().any(|it| !body[it].is_null())
 }
 
-/// The apps and pods that go, as a rehearsal says.
+/// Returns the apps and pods that a dry run would remove.
 fn removed(steps: &Steps) -> Vec<String> {
     let actions = steps.steps.iter().flat_map(|it| &it.actions).filter(|it| it.action.starts_with("Stop"));
     actions.filter_map(|it| it.app.clone().or_else(|| it.pod.clone())).collect()
@@ -122,5 +122,5 @@ fn show(session: &mut Session<'_>, steps: &Steps, value: &Value) -> Result<()> {
             ]);
         }
     }
-    session.table(&table, "Nothing would be done.")
+    session.table(&table, "No changes.")
 }

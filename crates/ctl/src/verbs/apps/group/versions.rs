@@ -10,13 +10,13 @@ use crate::verbs::history;
 use clap::Args;
 use serde_json::Value;
 
-/// List the versions of a group, newest first; `ekiden group update ID version=V` goes back to one.
+/// List a group's versions, newest first. Roll back to one with `ekiden group update ID version=V`.
 #[derive(Clone, Debug, Args)]
 pub struct Versions {
     /// The group, such as /demo
     #[arg(value_parser = text::id)]
     id: String,
-    /// At most so many
+    /// The maximum number of versions to list
     #[arg(long, default_value_t = 10, value_name = "N")]
     limit: usize,
 }

@@ -8,7 +8,7 @@ use crate::output::table::Cell;
 use clap::Args;
 use wire::v3::{AppSummary, AppSummaryList};
 
-/// List jobs: how each ran last, and when it runs next.
+/// List jobs with their last and next run.
 #[derive(Clone, Debug, Args)]
 pub struct List {}
 
@@ -20,14 +20,14 @@ impl List {
             let last = job.run.as_ref().or(job.runs.first());
             vec![
                 (&it.id).into(),
-                job.schedule.as_deref().unwrap_or("when deployed").into(),
+                job.schedule.as_deref().unwrap_or("on deploy").into(),
                 last.map_or_else(|| "-".into(), result),
                 last.map_or_else(|| "-".into(), |it| session.age(&it.started_at).into()),
                 job.next_run_at.as_deref().unwrap_or("-").into(),
             ]
         };
         let rows = (&["ID", "SCHEDULE", "LAST RUN", "AGE", "NEXT"][..], row);
-        let nothing = "There are no jobs. `job: true` in an app file makes one of an app.";
+        let nothing = "No jobs. Set `job: true` in an app file to create one.";
         session.list((&list.apps, &value["apps"]), |it| it.job.is_some(), rows, nothing)
     }
 }

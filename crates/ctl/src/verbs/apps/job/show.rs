@@ -23,7 +23,7 @@ impl Show {
         let id = text::app_id(&self.id);
         let (app, value) = session.ask::<AppSummary>(Request::get(format!("/v3/apps{id}"))).await?;
         let Some(job) = app.job else {
-            return Err(Error::new(Kind::NotFound, format!("{id} is no job")).hint("`ekiden job list` shows them"));
+            return Err(Error::new(Kind::NotFound, format!("{id} is not a job")).hint("list jobs with `ekiden job list`"));
         };
         if session.is_json() {
             return session.json(&value["job"]);
@@ -41,8 +41,8 @@ impl Show {
                 it.message.as_deref().unwrap_or("-").into(),
             ]
         };
-        let rows = (&["RUN", "RESULT", "AGE", "TOOK", "FOR", "TASK", "WHY"][..], row);
-        session.list((&runs, &serde_json::Value::Null), |_| true, rows, "It has not run yet.")
+        let rows = (&["RUN", "RESULT", "AGE", "TOOK", "TRIGGER", "TASK", "WHY"][..], row);
+        session.list((&runs, &serde_json::Value::Null), |_| true, rows, "The job has not run yet.")
     }
 }
 

@@ -7,22 +7,22 @@ use crate::verbs::change;
 use clap::Args;
 use wire::v3::EnvironmentRequest;
 
-/// Make an empty environment, for apps to be deployed into, or have one go on for longer. It goes as a whole.
+/// Create an empty environment to deploy apps into, or extend an existing one. An environment is removed as a unit.
 #[derive(Clone, Debug, Args)]
 pub struct Create {
-    /// The group that it is to be, such as /sandbox/anna
+    /// The environment's group, such as /sandbox/anna
     #[arg(value_parser = text::id)]
     id: String,
-    /// The group whose apps stand in for those that it does not have
+    /// Fall back to this group for apps that the environment does not have
     #[arg(long, value_name = "ID", value_parser = text::id)]
     base: Option<String>,
-    /// For how long from now on, such as 72h; until it is removed unless it is said
+    /// Remove it after this time, such as 72h [default: no expiry]
     #[arg(long, value_name = "TIME")]
     ttl: Option<String>,
-    /// Put its apps to sleep when nobody has changed anything in it for so long
+    /// Suspend its apps after this long without a change
     #[arg(long, value_name = "TIME")]
     sleep_after: Option<String>,
-    /// Where to read more
+    /// A link to more information
     #[arg(long, value_name = "URL")]
     link: Option<String>,
 }
@@ -34,7 +34,7 @@ impl Create {
         let (ttl, sleep_after, link) = (self.ttl.clone(), self.sleep_after.clone(), self.link.clone());
         let wish = EnvironmentRequest { base, ttl, sleep_after, link, ..EnvironmentRequest::default() };
         super::put(session, &path, &wish).await?;
-        session.note(&format!("{path}  is an environment"));
+        session.note(&format!("{path}  environment ready"));
         change::done(session, "created")
     }
 }

@@ -5,10 +5,10 @@ use crate::error::Result;
 use crate::text;
 use clap::Args;
 
-/// Show the apps of an environment, and where they are found.
+/// Show an environment's apps and their addresses.
 #[derive(Clone, Debug, Args)]
 pub struct Show {
-    /// Which environment, such as /previews/pr-1423
+    /// The environment, such as /previews/pr-1423
     #[arg(value_parser = text::id)]
     id: String,
 }

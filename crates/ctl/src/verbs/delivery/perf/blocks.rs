@@ -1,4 +1,4 @@
-//! Runs of two builds, block by block.
+//! Runs two builds in blocks.
 
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
@@ -9,21 +9,21 @@ use perf::reading::Reading;
 use perf::report::figures;
 use std::pin::pin;
 
-/// Two builds that can be run in turn.
+/// Two builds that can be run alternately.
 pub(super) trait Sides {
-    /// Makes what the runs need.
+    /// Sets up the runs.
     async fn prepare(&mut self, _session: &mut Session<'_>) -> Result<()> {
         Ok(())
     }
 
-    /// Runs one side; `what` is said to whoever waits for long, and to whom it fails.
+    /// Runs one side. `what` labels the run in progress and error messages.
     async fn run(&mut self, session: &mut Session<'_>, side: Side, what: &str) -> Result<Vec<Reading>>;
 }
 
-/// Runs both without measuring.
+/// Runs both sides without measuring.
 pub(super) async fn warm_up(sides: &mut impl Sides, session: &mut Session<'_>, times: u32) -> Result<()> {
     for _ in 0..times {
-        // Then the parent's first run comes behind one of its own, as half of the others do.
+        // The parent goes last, so its first measured run follows one of its own, as half of all runs do.
         for side in [Side::Child, Side::Parent] {
             sides.run(session, side, "the warm-up").await?;
         }
@@ -31,7 +31,7 @@ pub(super) async fn warm_up(sides: &mut impl Sides, session: &mut Session<'_>, t
     Ok(())
 }
 
-/// Adds a block, and says what it has shown of what can fail by these rules; there are to be `n_blocks` for now.
+/// Runs one block of the currently planned `n_blocks`, and prints the changes in the metrics that can fail.
 pub(super) async fn add(
     sides: &mut impl Sides,
     session: &mut Session<'_>,
@@ -49,20 +49,20 @@ pub(super) async fn add(
     Ok(())
 }
 
-/// Waits for a part of a run, and says from time to time that it goes on.
+/// Awaits `part` and prints a heartbeat meanwhile.
 pub(super) async fn patiently<T>(session: &mut Session<'_>, what: &str, part: impl Future<Output = T>) -> T {
     let mut part = pin!(part);
     loop {
         tokio::select! {
             done = &mut part => return done,
             () = tokio::time::sleep(session.pace().heartbeat) => {
-                session.note(&format!("{}  {what} goes on", text::clock(session.now_ms())));
+                session.note(&format!("{}  {what} is still running", text::clock(session.now_ms())));
             }
         }
     }
 }
 
-/// What the last block says of each metric that can fail and has amounts.
+/// Formats the last block's change in each numeric metric that can fail.
 fn changes(measured: &Measured, rules: &Rules) -> String {
     let change = |it: &Series| {
         let ratio = Series::log_ratio(it.blocks.last()?).ok()?.exp();

@@ -12,27 +12,26 @@ use perf::measured::{Measured, Pair};
 use perf::report::figures;
 use serde_json::{Value, json};
 
-/// For so many blocks it is said what they show.
+/// The block counts to report on.
 const BLOCKS: [usize; 4] = [5, 10, 20, 40];
 
-/// Say which change can be seen on this machine, by running one build against itself.
+/// Measure this host's noise by comparing a build with itself.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Calibrate {
-    /// What is run, as `sh -c` takes it
+    /// The shell command to run
     command: String,
-    /// From how many blocks; more know the noise better
+    /// The number of blocks; more give a better estimate
     #[arg(long, default_value_t = 10, value_name = "N", value_parser = clap::value_parser!(u32).range(2..))]
     blocks: u32,
-    /// Run it so often before, unmeasured
+    /// The number of unmeasured warm-up runs
     #[arg(long, default_value_t = 1, value_name = "N")]
     warm_up: u32,
 }
 
-const AFTER_HELP: &str = "\
-NOISE is how much two runs of the same differ, from block to block. Under so many blocks stands the smallest change for \
-the worse that `ekiden perf compare` tells from noise in nine of ten cases. Where that is more than what you want to see, \
-take a command that runs longer, more blocks, or a machine with less on it.";
+const AFTER_HELP: &str = "NOISE is the variation between identical runs, from block to block. Each BLOCKS column shows the smallest \
+         regression that `ekiden perf compare` detects in nine of ten cases with that many blocks. To detect smaller \
+         ones, use a longer command, more blocks or a less busy host.";
 
 impl Calibrate {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -58,7 +57,7 @@ impl Calibrate {
                 let numbers = [format!("±{:.1} %", it.deviation() * 100.0)].into_iter().chain(visible).map(Cell::right);
                 table.row([Cell::from(metric)].into_iter().chain(numbers).collect());
             }
-            session.table(&table, "no metric has amounts that vary")?;
+            session.table(&table, "no numeric metric varies")?;
         }
         ended
     }

@@ -1,4 +1,4 @@
-//! One run of a command: what it used, and what it says of itself.
+//! Runs a command and collects its resource usage and the metrics that it prints.
 
 use super::blocks::{Sides, patiently};
 use crate::client::session::Session;
@@ -15,10 +15,10 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use wait4::try_wait4_pid;
 
-/// So much of what a command wrote is shown when it fails.
+/// The number of output lines to show when a command fails.
 const LINES_SHOWN: usize = 10;
 
-/// A longer line is taken for several: a command may write what has no lines.
+/// Longer lines are split, because the output may have no line breaks.
 const LINE_BYTES_MAX: u64 = 64 * 1024;
 
 /// The command of each side.
@@ -35,19 +35,19 @@ impl Sides for Commands<'_> {
     }
 }
 
-/// Runs a command by `sh -c` and returns its metrics.
+/// Runs a command with `sh -c` and returns its metrics.
 ///
-/// What it leaves running is ended, and so is all of it when nobody waits for it any more.
+/// Terminates any processes that it leaves behind, and all of its processes if the future is dropped.
 async fn run(line: &str, dir: &Path) -> Result<Vec<Reading>> {
-    let failed = |err: io::Error| Error::new(Kind::Unexpected, format!("`{line}` cannot be run: {err}"));
-    // In a file, a command never waits for us to read.
+    let failed = |err: io::Error| Error::new(Kind::Unexpected, format!("cannot run `{line}`: {err}"));
+    // Unlike a pipe, a file never blocks the command.
     let mut output = tempfile::tempfile().map_err(failed)?;
     let began = Instant::now();
     let group = Group(start(line, dir, &output).map_err(failed)?);
     let took = group.ended(began).await.map_err(failed)?;
     let pid = group.0.as_raw_nonzero().get().unsigned_abs();
     drop(group);
-    let used = try_wait4_pid(pid).map_err(failed)?.ok_or_else(|| failed(io::Error::other("it has not ended")))?;
+    let used = try_wait4_pid(pid).map_err(failed)?.ok_or_else(|| failed(io::Error::other("the process has not exited")))?;
     let said = Said::read(&mut output).map_err(failed)?;
     if !used.status.success() {
         let err = Error::new(Kind::Unexpected, format!("`{line}` failed: {}", used.status));
@@ -67,20 +67,21 @@ async fn run(line: &str, dir: &Path) -> Result<Vec<Reading>> {
     ];
     for it in said.metrics {
         readings
-            .push(it.map_err(|why| Error::new(Kind::Unexpected, format!("`{line}` tells a metric wrongly: {why}")))?);
+            .push(it.map_err(|why| Error::new(Kind::Unexpected, format!("`{line}` printed an invalid metric: {why}")))?);
     }
     Ok(readings)
 }
 
-/// Starts a command as a session of its own, and returns its first process.
+/// Starts a command in a new session and returns its leader's PID.
 ///
-/// Linux counts as memory of a process also what it had before it became another program. A child of ours begins with as
-/// much as we have, which is more than many a command takes. So another one starts it, and ends: then it falls to us.
+/// Linux includes memory from before `exec` in a process's peak RSS, so a direct child would start at this process's
+/// size, which is more than many commands use. An intermediate process therefore starts the command and exits, and the
+/// command is reparented to this process.
 fn start(line: &str, dir: &Path, output: &File) -> io::Result<Pid> {
     set_child_subreaper(Some(getpid()))?;
     let mut starter = Command::new("setsid");
     starter.args(["sh", "-c", "echo $$ && exec sh -c \"$0\" >&2", line]).current_dir(dir);
-    // Where it leads a group it cannot begin a session, and has a child of its own do so.
+    // As a group leader, `setsid` cannot create a session itself, so it forks.
     starter.process_group(0).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(output.try_clone()?);
     let mut starter = starter.spawn()?;
     let mut pid = String::new();
@@ -88,14 +89,14 @@ fn start(line: &str, dir: &Path, output: &File) -> io::Result<Pid> {
         BufReader::new(told).read_line(&mut pid)?;
     }
     starter.wait()?;
-    pid.trim().parse().ok().and_then(Pid::from_raw).ok_or_else(|| io::Error::other("`setsid sh` does not start"))
+    pid.trim().parse().ok().and_then(Pid::from_raw).ok_or_else(|| io::Error::other("cannot start `setsid sh`"))
 }
 
-/// The processes of a command. Its first one must not have been waited for yet: until then nobody else has its number.
+/// A command's process group. The leader must not have been reaped yet, which prevents reuse of its PID.
 struct Group(Pid);
 
 impl Group {
-    /// Waits until the first process has ended; returns how long after `began` that was.
+    /// Waits for the leader to exit and returns the time since `began`.
     async fn ended(&self, began: Instant) -> io::Result<Duration> {
         let pid = self.0;
         let wait = move || -> io::Result<Duration> {
@@ -112,15 +113,15 @@ impl Group {
 
 impl Drop for Group {
     fn drop(&mut self) {
-        // There is none left, as a rule.
+        // Usually no process is left.
         let _ = kill_process_group(self.0, Signal::TERM);
     }
 }
 
-/// What a command wrote.
+/// A command's parsed output.
 #[derive(Default)]
 struct Said {
-    /// Its metrics, and what is wrong with lines that were to tell some.
+    /// Its metrics, or the errors of malformed metric lines.
     metrics: Vec<Result<Reading, String>>,
     /// Its last lines.
     last: VecDeque<String>,

@@ -9,31 +9,28 @@ use crate::text;
 use clap::Args;
 use perf::measured::Pair;
 
-/// Run two builds in turn, and say whether the second is worse than the first.
+/// Compare two builds by running their commands alternately, and fail if the second is worse.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Compare {
-    /// What runs the build before, as `sh -c` takes it
+    /// The shell command that runs the baseline build
     parent: String,
-    /// What runs the one that is judged
+    /// The shell command that runs the build under test
     child: String,
-    /// What reports call it; without it the name of this directory
+    /// The name to use in reports [default: this directory's name]
     #[arg(long)]
     name: Option<String>,
-    /// Have the cluster keep what is found, as of this app: the web UI shows it over time
+    /// Store the result in the cluster under this app; the web UI charts it over time
     #[arg(long, value_name = "ID", value_parser = text::id)]
     app: Option<String>,
     #[command(flatten)]
     gate: Gate,
 }
 
-const AFTER_HELP: &str = "\
-Compared are wall-time, cpu-time and peak-memory, and what the commands say themselves, by lines such as
-  ekiden-metric p95 12.5 ms
-  ekiden-metric throughput 1200 req/s more     (more of it is better)
-  ekiden-metric errors 3/1200                  (3 of 1200 failed)
-
-Exit code 7 says that a metric is surely worse, and by more than --fail. What cannot be decided is no failure.";
+const AFTER_HELP: &str = "Compares wall-time, cpu-time and peak-memory, and any metrics that the commands print in lines such \
+         as:\n\n  ekiden-metric p95 12.5 ms\n  ekiden-metric throughput 1200 req/s more     (higher is better)\n  \
+         ekiden-metric errors 3/1200                  (3 of 1200 failed)\n\nExit code 7 means that a metric is \
+         significantly worse, by more than --fail. An inconclusive result is not a failure.";
 
 impl Compare {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

@@ -1,4 +1,4 @@
-//! What all comparisons share: how many blocks there are, from when on a metric fails, and what is told.
+//! Shared logic of all comparisons: block counts, thresholds and reporting.
 
 use super::blocks::{self, Sides};
 use super::told::{Forms, Subject, Told};
@@ -14,43 +14,43 @@ use perf::{reading, report};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-/// So many blocks there are at most, unless it is said.
+/// The default maximum number of blocks.
 const BLOCKS_MAX: usize = 80;
 
-/// More than these are made only where all together take no longer than [`PATIENCE`]: what runs for long varies less.
+/// More blocks run only if the total stays within [`PATIENCE`]. Longer runs vary less.
 const BLOCKS_USUAL: usize = 20;
 const PATIENCE: Duration = Duration::from_mins(5);
 
-/// How a comparison is judged and told.
+/// The options for evaluating and reporting a comparison.
 #[derive(Clone, Debug, Args)]
 pub(super) struct Gate {
-    /// So many blocks at first; each runs parent, child, child, parent
+    /// The initial number of blocks; each runs parent, child, child, parent
     #[arg(long, default_value_t = 5, value_name = "N", value_parser = clap::value_parser!(u32).range(2..))]
     blocks: u32,
-    /// So many at most, where fewer do not decide it; otherwise 20, or up to 80 where those take no more than 5 minutes
+    /// The maximum number of blocks if the result is inconclusive [default: 20, or up to 80 within 5 minutes]
     #[arg(long, value_name = "N")]
     max_blocks: Option<u32>,
-    /// Run each so often before, unmeasured
+    /// The number of unmeasured warm-up runs of each build
     #[arg(long, default_value_t = 1, value_name = "N")]
     warm_up: u32,
-    /// Warn of a metric that is worse by so much
+    /// Warn if a metric is worse by this much
     #[arg(long, default_value = "5%", value_name = "PERCENT", value_parser = part)]
     warn: f64,
-    /// Fail where one is worse by so much
+    /// Fail if a metric is worse by this much
     #[arg(long, default_value = "10%", value_name = "PERCENT", value_parser = part)]
     fail: f64,
-    /// Other rules for one metric: `p95,warn=10%,fail=20%`, or `peak-memory,warn-only`
+    /// Override the thresholds of one metric: `p95,warn=10%,fail=20%` or `peak-memory,warn-only`
     #[arg(long = "metric", value_name = "NAME,RULE…", value_parser = Own::parse)]
     own: Vec<Own>,
-    /// Write all reports into this directory
+    /// Write reports in all formats to this directory
     #[arg(long, value_name = "DIR")]
     report: Option<PathBuf>,
-    /// How it is printed on stdout
-    #[arg(short, long, value_parser = Forms, default_value = "table", value_name = "FORM")]
+    /// The output format
+    #[arg(short, long, value_parser = Forms, default_value = "table", value_name = "FORMAT")]
     output: Output,
 }
 
-/// What is said of one metric on the command line.
+/// The value of `--metric`.
 #[derive(Clone, Debug)]
 struct Own {
     metric: String,
@@ -64,7 +64,7 @@ impl Own {
         let mut parts = typed.split(',');
         let metric = parts.next().unwrap_or_default().to_owned();
         if !reading::is_name(&metric) {
-            return Err(format!("`{metric}` is no name of a metric"));
+            return Err(format!("`{metric}` is not a valid metric name"));
         }
         let mut own = Self { metric, warn: None, fail: None, warns_only: false };
         for it in parts {
@@ -72,25 +72,25 @@ impl Own {
                 Some(("warn", it)) => own.warn = Some(part(it)?),
                 Some(("fail", it)) => own.fail = Some(part(it)?),
                 None if it == "warn-only" => own.warns_only = true,
-                _ => return Err(format!("`{it}` is none of warn=5%, fail=10%, warn-only")),
+                _ => return Err(format!("`{it}` is not a valid rule; use a form such as warn=5%, fail=10% or warn-only")),
             }
         }
         Ok(own)
     }
 }
 
-/// A part of the whole as typed: `5%`.
+/// Parses a percentage such as `5%` into a fraction.
 fn part(typed: &str) -> Result<f64, String> {
     let number = typed.strip_suffix('%').and_then(|it| it.parse::<f64>().ok());
     number
         .filter(|it| it.is_finite() && *it > 0.0)
         .map(|it| it / 100.0)
-        .ok_or_else(|| format!("`{typed}` is no part: write 5%"))
+        .ok_or_else(|| format!("`{typed}` is not a positive percentage, such as 5%"))
 }
 
 impl Gate {
-    /// Runs both sides in turn, tells what that has shown, and fails where the child is worse. Metrics that `only_warn`
-    /// fail where the user has named them.
+    /// Runs the comparison, reports it, and fails if the child is worse. Metrics in `only_warn` can fail only if the
+    /// user names them.
     pub(super) async fn compare(
         &self,
         session: &mut Session<'_>,
@@ -126,7 +126,7 @@ impl Gate {
         Ok(())
     }
 
-    /// Measures until it is decided, or until there are blocks enough.
+    /// Measures until the result is conclusive or the block limit is reached.
     async fn measure(
         &self,
         session: &mut Session<'_>,
@@ -154,12 +154,12 @@ impl Gate {
         Ok(())
     }
 
-    /// Rules for what nobody tells would be missed only when something has become slow.
+    /// Rejects rules for unknown metrics, which would otherwise go unnoticed until a regression is missed.
     fn check_names(&self, measured: &Measured) -> Result<()> {
         let names: Vec<&str> = measured.series().iter().map(|it| it.metric.as_str()).collect();
         let Some(it) = self.own.iter().find(|it| !names.contains(&it.metric.as_str())) else { return Ok(()) };
-        let err = Error::new(Kind::Usage, format!("there is no metric `{}`", it.metric));
-        Err(err.hint(format!("there are {}", names.join(", "))))
+        let err = Error::new(Kind::Usage, format!("unknown metric `{}`", it.metric));
+        Err(err.hint(format!("available metrics: {}", names.join(", "))))
     }
 
     fn rules(&self, only_warn: &[&str]) -> Rules {

@@ -18,24 +18,24 @@ use perf::measured::Pair;
 use std::time::Duration;
 use wire::v3::{VersionInfo, VersionList};
 
-/// Run two images of an app on the cluster in turn, under the same load, and say whether the second is worse.
+/// Compare two images of an app on the cluster under the same load, and fail if the second is worse.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Run {
-    /// The app: both sides are as it is now, but for the image
+    /// The app; both sides use its current definition with a different image
     #[arg(long, value_name = "ID", value_parser = text::id)]
     app: String,
-    /// The image that is judged
+    /// The image under test
     #[arg(long, value_name = "IMAGE")]
     child: String,
-    /// The image before, or a version of the app that has it; without it that of the nearest commit from which the one that is
-    /// checked out descends, or else the one that is wanted now
+    /// The baseline image, or an app version that has it [default: that of the nearest ancestor commit, or else the
+    /// current version]
     #[arg(long, value_name = "VERSION|IMAGE")]
     parent: Option<String>,
-    /// What reports call it; without it the app's id
+    /// The name to use in reports [default: the app ID]
     #[arg(long)]
     name: Option<String>,
-    /// An instance that is not healthy after so long has failed
+    /// Fail if an instance is not healthy within this time
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = wire::time::parse_duration)]
     timeout: Duration,
     #[command(flatten)]
@@ -44,16 +44,14 @@ pub struct Run {
     gate: Gate,
 }
 
-const AFTER_HELP: &str = "\
-Each run has a new instance, on the same node, in an environment of its own that goes with the end, also after Ctrl-C. An app \
-without ports, and any with --rate 0, is measured by the second instead of by the request.
+const AFTER_HELP: &str = "Each run uses a new instance on the same node, in a temporary environment that is removed afterwards, even \
+         after Ctrl-C. An app without ports, or with --rate 0, is measured per second instead of per request.\n\n  \
+         ekiden perf run --app pay/api --child registry.example/pay-api:$SHA --path /orders --rate 100/s\n\nCompares \
+         CPU time, memory, network traffic, latencies, errors and start time. CPU time, memory-p95, latency-p95, \
+         errors and any metric named by --metric can fail. Exit code 7 means that one is significantly worse, by \
+         more than --fail.";
 
-  ekiden perf run --app pay/api --child registry.example/pay-api:$SHA --path /orders --rate 100/s
-
-Compared are processor time, memory, network, latencies, errors and the time to start. Processor time, memory-p95, latency-p95 \
-and errors can fail, and what --metric names: exit code 7 says that one is surely worse, and by more than --fail.";
-
-/// What can only warn unless it is named: it says the same as another metric, or has much chance in it.
+/// Metrics that only warn unless the user names them, because they are redundant or noisy.
 const ONLY_WARN: [&str; 7] = [
     "peak-memory",
     "memory-growth",
@@ -64,21 +62,20 @@ const ONLY_WARN: [&str; 7] = [
     "start-time",
 ];
 
-/// So far back is looked for the commit of a version.
+/// Limits the search for a version's commit.
 const ANCESTORS_MAX: &str = "--max-count=1000";
 
-/// The build before.
+/// The baseline build.
 #[derive(Debug, PartialEq, Eq)]
 struct Parent {
     image: String,
-    /// Empty where only an image was named.
+    /// Empty if only an image was given.
     version: String,
     sha: String,
 }
 
 impl Parent {
-    /// Finds what was typed among the app's versions; without it, what was built of the first of these commits, or else what
-    /// is wanted now.
+    /// Resolves `--parent`. Defaults to the version built from the nearest ancestor, or else the current version.
     fn find(typed: Option<&str>, versions: &[VersionInfo], ancestors: &[&str]) -> Result<Self> {
         let is_version = |it: &str| wire::time::parse(it).is_some();
         let found = match typed {
@@ -92,10 +89,10 @@ impl Parent {
             }
         };
         let found = found.ok_or_else(|| {
-            let what = format!("there is no version {} of the app", typed.unwrap_or("that is wanted"));
-            Error::new(Kind::NotFound, what).hint("`ekiden app versions ID -o wide` shows what there is")
+            let what = format!("version {} of the app not found", typed.unwrap_or("`current`"));
+            Error::new(Kind::NotFound, what).hint("list versions with `ekiden app versions ID -o wide`")
         })?;
-        // Its tag may lead to another image by now.
+        // The tag may point to another image by now.
         let image = match found.digest.as_str() {
             digest if digest.is_empty() || found.image.contains('@') => found.image.clone(),
             digest => format!("{}@{digest}", found.image),
@@ -104,7 +101,7 @@ impl Parent {
     }
 }
 
-/// The commit that a version was built of; empty where it is not known.
+/// Returns a version's commit, or an empty string.
 fn sha_of(it: &VersionInfo) -> &str {
     it.provenance.git.as_ref().and_then(|it| it.sha.as_deref()).unwrap_or_default()
 }
@@ -113,11 +110,12 @@ impl Run {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let app = text::app_id(&self.app);
         let (list, _) = session.ask::<VersionList>(Request::get(format!("/v3/apps{app}/versions"))).await?;
-        // What is wanted now may have more in it than the branch began with: the child would pay for what it never had.
+        // Prefer an ancestor, because the current version may have changes that the branch lacks, which would skew the
+        // comparison.
         let ancestors = session.git(&["rev-list", "--skip=1", ANCESTORS_MAX, "HEAD"]).unwrap_or_default();
         let ancestors: Vec<&str> = ancestors.lines().collect();
         let parent = Parent::find(self.parent.as_deref(), &list.versions, &ancestors)?;
-        let of = if parent.sha.is_empty() { String::new() } else { format!(", of commit {}", text::line(&parent.sha)) };
+        let of = if parent.sha.is_empty() { String::new() } else { format!(", from commit {}", text::line(&parent.sha)) };
         session.note(&format!("the parent is {}{of}", parent.image));
         let images = Pair { parent: parent.image.clone(), child: self.child.clone() };
         let load = self.load.read(session)?;
@@ -136,7 +134,7 @@ mod tests {
     use wire::v3::{Commit, Provenance};
 
     #[test]
-    fn the_parent_is_an_ancestor_what_is_wanted_now_a_version_or_an_image() {
+    fn resolves_parent_from_ancestor_current_version_or_image() {
         let version = |version: &str, image: &str, digest: &str, sha: &str| {
             let commit = Commit { sha: Some(sha.to_owned()), ..Commit::default() };
             VersionInfo {

@@ -1,4 +1,4 @@
-//! How a comparison is printed, and written to files.
+//! Prints, writes and stores the result of a comparison.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -15,24 +15,24 @@ use std::path::Path;
 use wire::v2::Number;
 use wire::v3::{PerfContent, PerfMetric};
 
-/// What is compared.
+/// The subject of a comparison.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Subject {
-    /// What reports call it.
+    /// The name in reports.
     pub(super) name: String,
-    /// The app's version that is the parent; empty where it is none.
+    /// The parent's app version, or empty.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) parent_version: String,
-    /// The commit that this was made of; empty where it is not known.
+    /// The parent's commit, or empty.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) parent_sha: String,
-    /// The app for which the cluster keeps what is found; absent: it keeps nothing.
+    /// The app under which the cluster stores the result, if any.
     #[serde(skip)]
     pub(super) app: Option<String>,
 }
 
-/// What was found about it.
+/// A comparison's subject and result.
 #[derive(Clone, Copy, Debug, Serialize)]
 #[serde(tag = "kind", rename = "Comparison/v1")]
 pub(super) struct Told<'a> {
@@ -42,7 +42,7 @@ pub(super) struct Told<'a> {
     pub(super) judgement: &'a Judgement,
 }
 
-/// The columns of `report.csv`: whoever reads them goes by these names.
+/// The columns of `report.csv`. Consumers depend on these names.
 const COLUMNS: [&str; 14] = [
     "APP",
     "METRIC",
@@ -61,7 +61,7 @@ const COLUMNS: [&str; 14] = [
 ];
 
 impl Told<'_> {
-    /// Prints it on stdout.
+    /// Prints the result to stdout.
     pub(super) fn print(&self, session: &mut Session<'_>, output: &Output) -> Result<()> {
         match output {
             Output::Report(form) => session.data(&form.render(&self.subject.name, self.judgement)),
@@ -71,7 +71,7 @@ impl Told<'_> {
         }
     }
 
-    /// Writes all reports into a directory.
+    /// Writes all report formats to a directory.
     pub(super) fn write(&self, session: &mut Session<'_>, dir: &Path) -> Result<()> {
         let failed = |err| Error::new(Kind::Unexpected, format!("cannot write to {}: {err}", dir.display()));
         let folder = session.path("").join(dir);
@@ -81,11 +81,11 @@ impl Told<'_> {
                 .map_err(failed)?;
         }
         std::fs::write(folder.join("report.csv"), self.columns(session).csv(true)).map_err(failed)?;
-        session.note(&format!("the reports are in {}", dir.display()));
+        session.note(&format!("wrote reports to {}", dir.display()));
         Ok(())
     }
 
-    /// Has the cluster keep it, for the page on which it is seen over time. The comparison is worth as much without.
+    /// Stores the result in the cluster for the web UI. A failure does not fail the comparison.
     pub(super) async fn keep(&self, session: &mut Session<'_>) {
         let Some(app) = &self.subject.app else { return };
         let number = |it: Option<f64>| it.filter(|it| it.is_finite()).map(Number);
@@ -111,7 +111,7 @@ impl Told<'_> {
         body.extend(session.provenance());
         let request = Request::post(format!("/v3/perf{app}"), Value::Object(body).to_string());
         if let Err(err) = session.ask::<Value>(request).await {
-            session.note(&format!("the cluster does not keep it: {err}"));
+            session.note(&format!("cannot store the result in the cluster: {err}"));
         }
     }
 
@@ -132,7 +132,7 @@ impl Told<'_> {
     }
 
     fn columns(&self, session: &Session<'_>) -> Table {
-        // Only a CI says of which commit the child is; a work tree has anything beside it.
+        // Only CI identifies the child's commit reliably. A work tree may have uncommitted changes.
         let origin = session.provenance();
         let sha = origin.get("ci").and(origin.get("git")).and_then(|it| it.get("sha")).and_then(|it| it.as_str());
         let mut table = Table::new(&COLUMNS);
@@ -162,17 +162,17 @@ impl Told<'_> {
     }
 }
 
-/// A value as people read it: failures as so many of a hundred.
+/// Converts a failure ratio to a percentage, and leaves other values unchanged.
 fn shown(it: &Finding, value: f64) -> f64 {
     if it.counts_failures { value * 100.0 } else { value }
 }
 
-/// How many times as much a metric is when it is worse by this part.
+/// Returns the ratio at which a metric is worse by the fraction `part`.
 fn limit(it: &Finding, part: f64) -> Number {
     Number(if it.better == Better::More { 1.0 / (1.0 + part) } else { 1.0 + part })
 }
 
-/// Reads a form in which data is printed, as all verbs do, or one of a report.
+/// Parses the standard output formats and the report formats.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Forms;
 

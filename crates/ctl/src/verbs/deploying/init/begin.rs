@@ -1,4 +1,4 @@
-//! An app file to begin with, of options and of the Dockerfile that is there.
+//! Generates a starter app file from the flags and the Dockerfile.
 
 use super::{Init, dockerfile::Dockerfile};
 use crate::client::session::Session;
@@ -7,24 +7,24 @@ use crate::text::{self, input};
 use clap::Args;
 use std::fmt::Write as _;
 
-/// What is known of the app already.
+/// The options for a starter app file.
 #[derive(Clone, Debug, Default, Args)]
 pub(super) struct Begin {
-    /// The image
+    /// The container image
     #[arg(long)]
     image: Option<String>,
-    /// The port that it listens on; `0` for none
+    /// The port that the app listens on; `0` for none
     #[arg(long)]
     port: Option<u16>,
-    /// The path that is asked whether it is healthy, such as `/healthz`
+    /// The HTTP health check path, such as `/healthz`
     #[arg(long, value_name = "PATH")]
     health: Option<String>,
-    /// How many instances shall run
+    /// The desired number of instances
     #[arg(long, default_value_t = 1, value_parser = text::instances, allow_negative_numbers = true)]
     instances: u32,
 }
 
-/// Files that Compose looks for.
+/// Compose's default file names.
 const COMPOSE: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
 
 impl Begin {
@@ -40,12 +40,12 @@ impl Begin {
         if !init.save(session, &self.write(&id, &dockerfile))? {
             return Ok(());
         }
-        session.note(&format!("{} is written; `{}` makes it so", init.file, init.deploy_command()));
+        session.note(&format!("wrote {}; deploy it with `{}`", init.file, init.deploy_command()));
         if self.image.is_none() {
-            session.note("its image is a guess: name the one that you build");
+            session.note("the image is a placeholder; replace it with your own");
         }
         if let Some(file) = COMPOSE.into_iter().find(|it| session.path(it).exists()) {
-            session.note(&format!("`ekiden init --from {file} --force` takes over what {file} says"));
+            session.note(&format!("to import {file} instead, run `ekiden init --from {file} --force`"));
         }
         Ok(())
     }
@@ -58,10 +58,10 @@ impl Begin {
         if !group.is_empty() {
             writeln!(
                 text,
-                "# The group that the apps are in: this one is {id}.\nproject: {}\n",
+                "# The group that contains the apps. This app's ID is {id}.\nproject: {}\n",
                 group.trim_start_matches('/')
             )
-            .expect("a String takes all");
+            .expect("writing to a String cannot fail");
         }
         let mut line = |line: &str| {
             text.push_str(line);
@@ -70,17 +70,18 @@ impl Begin {
         line("apps:");
         line(&format!("  {name}:"));
         line(&format!("    image: {}", quoted(&image)));
-        line("    # What is run instead of the image's own command: a line for a shell, or a list of words.");
+        line("    # Overrides the image's command: a shell command or a list of arguments.");
         let own = dockerfile.command.as_deref().unwrap_or("[\"serve\", \"--verbose\"]");
         line(&format!("    # run: {}", if own.starts_with('[') { own.to_owned() } else { quoted(own) }));
         line(&format!("    instances: {}", self.instances));
-        line("    # For each instance: a share of processor time, and memory that it cannot exceed.");
+        line("    # Per instance: a CPU share and a memory limit.");
         line("    cpus: 0.1");
         line("    mem: 128MiB");
         if port > 0 {
-            line("    # Ports of the container, by name. The node's are chosen, and stand in Consul and in PORT0.");
+            line("    # Container ports, by name. Host ports are assigned automatically and published in Consul \
+                     and PORT0.");
             line(&format!("    ports: {{ http: {port} }}"));
-            line("    # An instance counts, and is found by others, as long as it answers.");
+            line("    # An instance is healthy and discoverable while this check passes.");
             match (&self.health, &dockerfile.health) {
                 (Some(path), _) => line(&format!("    health: {{ http: {}, every: 10s, grace: 30s }}", quoted(path))),
                 (None, Some(command)) => line(&format!("    health: {{ command: {}, every: 10s }}", quoted(command))),
@@ -94,36 +95,33 @@ impl Begin {
     }
 }
 
-/// What an app is called after a directory.
+/// Derives an app name from a directory name.
 pub(super) fn name_of(session: &Session<'_>, dir: &str) -> Result<String> {
     let dir = std::path::absolute(session.path(dir)).unwrap_or_default();
     let name = dir.file_name().map(|it| it.to_string_lossy().to_lowercase()).unwrap_or_default();
     let name = name.replace(|it: char| !it.is_ascii_alphanumeric(), "-");
     let name = name.trim_matches('-');
     if name.is_empty() {
-        let err = Error::new(Kind::Usage, "this directory has no name for an app");
-        return Err(err.hint("write `ekiden init web`"));
+        let err = Error::new(Kind::Usage, "cannot derive an app name from this directory's name");
+        return Err(err.hint("specify one, as in `ekiden init web`"));
     }
     Ok(name.to_owned())
 }
 
-const HEAD: &str = "\
-# What runs, and how. `ekiden deploy` makes it so, `ekiden validate` checks this file, `ekiden help app-file` lists all
-# that can stand here. Every field of a Marathon app is a field of an app here too.
+const HEAD: &str = "# An Ekiden app file. Deploy it with `ekiden deploy` and check it with `ekiden validate`.\n# `ekiden help \
+         app-file` lists all keys. Marathon's app fields work here too.\n\n";
 
-";
-
-const TAIL: &str = "    # One version replaces another while so many stay healthy; a failed one is taken back.
+const TAIL: &str = "    # Keep half of the instances healthy during an update, and roll back if it fails.
     # update: { minHealthy: 50%, autoRollback: true }
     # place: { spread: hostname }
     # volumes: { data: { path: /data, size: 1GiB } }
 
-# What is different elsewhere: `ekiden deploy --env production`.
+# Per-environment overrides: `ekiden deploy --env production`.
 # environments:
 #   production: { apps: { NAME: { instances: 3 } } }
 ";
 
-/// A text as YAML has it on one line.
+/// Quotes a string for one line of YAML, if needed.
 fn quoted(text: &str) -> String {
     let is_plain = |it: char| it.is_ascii_alphanumeric() || matches!(it, '/' | '.' | '-' | '_' | ':' | '@');
     let is_plain =
@@ -137,7 +135,7 @@ mod tests {
     use crate::manifest::appfile::{self, Wish};
 
     #[test]
-    fn what_is_written_is_valid_with_its_comments_and_without() {
+    fn generated_file_is_valid_with_examples_uncommented() {
         let init = Begin { instances: 2, ..Begin::default() };
         let dockerfile = Dockerfile::read(
             "FROM x\nEXPOSE 3000/tcp\nHEALTHCHECK CMD curl -f \"localhost\"\nCMD [\"node\", \"a.js\"]\n",

@@ -1,4 +1,4 @@
-//! An app file of a compose file.
+//! `ekiden init --from`: imports a Compose file.
 
 use super::Init;
 use super::project::{ComposeOptions, ComposeProject};
@@ -9,10 +9,10 @@ use crate::output::table::Tone;
 use crate::text;
 use clap::Args;
 
-/// The compose file, and which of its services are wanted.
+/// The options for importing a Compose file.
 #[derive(Clone, Debug, Default, Args)]
 pub(super) struct Compose {
-    /// Say what this compose file says, and tell of each key what is different here
+    /// Import this Compose file and report the keys that behave differently
     #[arg(long, value_name = "FILE", conflicts_with_all = ["id", "image", "port", "health"])]
     pub(super) from: Option<String>,
     #[command(flatten)]
@@ -24,7 +24,7 @@ impl Compose {
         let project = ComposeProject { file: from, name: init.name.as_deref(), options: &self.options };
         let import = project.load(session)?;
         let is_written = init.save(session, &import.text)?;
-        // Who only looks is told of everything.
+        // When only printing, also list the keys that were imported unchanged.
         for it in import.remarks.iter().filter(|it| !is_written || it.fate != Fate::Taken) {
             tell(session, from, it);
         }
@@ -39,11 +39,11 @@ impl Compose {
         }
         let file = if is_written { &*init.file } else { "the app file" };
         for it in &import.faults {
-            session.note_toned("✗ ", Tone::Bad, &format!("{}; mend this before it is deployed", it.line(file)));
+            session.note_toned("✗ ", Tone::Bad, &format!("{}; fix this before you deploy", it.line(file)));
         }
         if is_written {
             let apps = text::count(import.n_apps, "app");
-            session.note(&format!("{file} is written, with {apps}; `{}` makes it so", init.deploy_command()));
+            session.note(&format!("wrote {file} with {apps}; deploy it with `{}`", init.deploy_command()));
             if !import.secrets.is_empty() {
                 session.note("set its secrets first:");
                 session.note(&format!("  {}", project.import_command()));
@@ -58,7 +58,7 @@ fn tell(session: &mut Session<'_>, file: &str, it: &Remark) {
     let (mark, tone, said) = match it.fate {
         Fate::Taken => ("✓ ", Tone::Good, place),
         Fate::Differs => ("! ", Tone::Busy, format!("{place}: {}", it.what)),
-        Fate::Left => ("✗ ", Tone::Bad, format!("{place} is left out: {}", it.what)),
+        Fate::Left => ("✗ ", Tone::Bad, format!("{place} was skipped: {}", it.what)),
     };
     session.note_toned(mark, tone, &said);
 }

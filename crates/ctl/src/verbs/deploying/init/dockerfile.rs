@@ -1,18 +1,18 @@
-//! What a Dockerfile says of the app in its image.
+//! Extracts app settings from a Dockerfile.
 
-/// The last word of the file on each: that of the image that is shipped.
+/// The settings of the Dockerfile's final stage.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Dockerfile {
-    /// The first port that it exposes.
+    /// The first exposed port.
     pub(super) port: Option<u16>,
-    /// Its command, as a line for a shell or as a list in JSON.
+    /// `CMD`, as a shell command or a JSON list.
     pub(super) command: Option<String>,
-    /// The command that checks whether it is healthy.
+    /// The `HEALTHCHECK` command.
     pub(super) health: Option<String>,
 }
 
 impl Dockerfile {
-    /// Reads the instructions that matter; what is not understood says nothing.
+    /// Parses the relevant instructions and ignores everything else.
     pub(super) fn read(text: &str) -> Self {
         let mut read = Self::default();
         let joined = text.replace("\\\r\n", " ").replace("\\\n", " ");
@@ -20,7 +20,7 @@ impl Dockerfile {
             let Some((word, rest)) = line.split_once(char::is_whitespace) else { continue };
             let rest = rest.trim();
             match word.to_ascii_uppercase().as_str() {
-                // Another stage, of which nothing is known yet.
+                // A new stage discards the earlier settings.
                 "FROM" => read = Self::default(),
                 "EXPOSE" => {
                     let first = rest.split_whitespace().next().and_then(|it| it.split('/').next()?.parse().ok());
@@ -29,7 +29,7 @@ impl Dockerfile {
                 "CMD" => read.command = Some(rest.to_owned()),
                 "HEALTHCHECK" => {
                     let command = rest.split_once("CMD").map(|it| it.1.trim());
-                    // The form of a list has no shell around it.
+                    // The exec form is not a shell command.
                     read.health = command.filter(|it| !it.starts_with('[')).map(str::to_owned);
                 }
                 _ => {}
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_stage_says_what_runs() {
+    fn reads_only_the_final_stage() {
         let text = "\
 FROM rust AS build
 EXPOSE 1

@@ -14,13 +14,13 @@ use std::path::Path;
 /// Options that decide which services and secrets a Compose project has.
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct ComposeOptions {
-    /// With --from: also the services of this profile; `*` of all. May be given more than once
+    /// With --from: also import the services of this profile, or of all with `*`; repeatable
     #[arg(long = "profile", value_name = "NAME", requires = "from")]
     profiles: Vec<String>,
-    /// With --from: read variables from this file instead of .env. Can be repeated
+    /// With --from: read variables from this file instead of .env; repeatable
     #[arg(long = "env-file", value_name = "FILE", requires = "from")]
     env_files: Vec<String>,
-    /// With --from: store this variable as a secret even if it does not look like one. Can be repeated
+    /// With --from: store this variable as a secret even if it does not look like one; repeatable
     #[arg(long = "secret", value_name = "VARIABLE", requires = "from")]
     secret_names: Vec<String>,
 }
@@ -52,7 +52,7 @@ impl ComposeProject<'_> {
         compose::import(&text, &around).map_err(|faults| appfile::refuse(self.file, &text, &faults))
     }
 
-    /// The command that sets this project's secrets.
+    /// Returns the command that sets this project's secrets.
     pub(crate) fn import_command(&self) -> String {
         let ComposeOptions { profiles, env_files, secret_names } = self.options;
         let option = |option: &str, value: &str| {

@@ -1,4 +1,4 @@
-//! What is wrong with a cluster, of what was seen of it: a function.
+//! The checks of `ekiden doctor`, as a pure function of the collected data.
 
 use super::apps;
 use crate::follow::declines_everywhere;
@@ -8,27 +8,27 @@ use std::collections::BTreeSet;
 use wire::v2::QueueItem;
 use wire::{time, v3};
 
-/// A member that is so many entries behind does not follow any more: others are a few behind at any time.
+/// A server that lags by this many entries is not keeping up. A lag of a few entries is normal.
 const BEHIND_MAX: u64 = 10_000;
 
-/// Versions are named by the calendar, and people read it: a second is odd, ten are wrong.
+/// Clock skew thresholds. Versions are named after the wall-clock time, and users read them.
 const CLOCK_ODD_MS: u64 = 1_000;
 const CLOCK_WRONG_MS: u64 = 10_000;
 
-/// Less room than this is soon none: snapshots need twice the state beside the log.
+/// Free space thresholds. Snapshots need twice the size of the state, in addition to the log.
 const DISK_FREE_MIN_MIB: f64 = 1024.0;
 const DISK_FREE_MIN_SHARE: f64 = 0.1;
 
-/// Where backups are made more often, one that is so old is as good.
+/// Shorter backup intervals are treated as this long.
 const BACKUP_SECONDS_MIN: u64 = 60;
 
-/// A deployment that is under way for longer is looked at: by default those without progress fail after ten minutes.
+/// Warn about deployments that run longer. By default, those without progress fail after ten minutes.
 const DEPLOYMENT_MS_MAX: u64 = 15 * 60 * 1000;
 
-/// All that is known.
+/// The data that the checks run on.
 #[derive(Debug, Default)]
 pub(super) struct Seen {
-    /// The servers that were named, and why each does not answer.
+    /// The configured server URLs, each with its ping error.
     pub(super) servers: Vec<(String, Option<String>)>,
     pub(super) members: Option<Vec<v3::Member>>,
     pub(super) nodes: Option<Vec<v3::Node>>,
@@ -38,15 +38,15 @@ pub(super) struct Seen {
     pub(super) apps: Vec<v3::AppSummary>,
     /// The checks whose data the server did not return, and why.
     pub(super) unchecked: Vec<(&'static str, String)>,
-    /// What runs on this machine, or why not.
+    /// The results of the local checks.
     pub(super) machine: Vec<(&'static str, Result<String, String>)>,
-    /// This program's version.
+    /// The CLI's version.
     pub(super) version: String,
-    /// This machine's clock, as the members were asked.
+    /// The local time when the servers were queried.
     pub(super) now_ms: u64,
 }
 
-/// How something is.
+/// The severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Mark {
@@ -73,18 +73,18 @@ impl Mark {
     }
 }
 
-/// One thing that was looked at.
+/// The result of a check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Finding {
     pub(super) check: &'static str,
     pub(super) status: Mark,
     pub(super) what: String,
-    /// What to do about it.
+    /// The suggested fix.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) remedy: Option<String>,
 }
 
-/// Findings of one check, in which nothing was found as long as it is empty.
+/// Collects the problems that one check finds.
 struct Check {
     name: &'static str,
     findings: Vec<Finding>,
@@ -100,7 +100,7 @@ impl Check {
         self.findings.push(Finding { check, status, what, remedy });
     }
 
-    /// What was found, or that all is well.
+    /// Returns the problems, or a passing result with the message `well`.
     fn or(self, well: impl Into<String>) -> Vec<Finding> {
         if !self.findings.is_empty() {
             return self.findings;
@@ -109,7 +109,7 @@ impl Check {
     }
 }
 
-/// Looks at everything, the foundations first.
+/// Runs all checks, the most fundamental first.
 pub(super) fn examine(seen: &Seen) -> Vec<Finding> {
     let mut all = servers(seen);
     if let Some(it) = &seen.members {
@@ -122,7 +122,7 @@ pub(super) fn examine(seen: &Seen) -> Vec<Finding> {
     }
     all.extend(seen.deployments.iter().flat_map(|it| deployments(it, seen.now_ms)));
     all.extend(seen.queue.iter().flat_map(|it| app_health(it, seen)));
-    // A cluster without a leader fails every other request, which adds nothing.
+    // Without a leader every other request fails too, so those failures are noise.
     if all.iter().all(|it| it.status != Mark::Wrong) {
         all.extend(unchecked(seen));
     }
@@ -135,14 +135,10 @@ fn servers(seen: &Seen) -> Vec<Finding> {
     let silent: Vec<_> = seen.servers.iter().filter_map(|it| Some((&it.0, it.1.as_ref()?))).collect();
     let status = if silent.len() == seen.servers.len() { Mark::Wrong } else { Mark::Odd };
     for (server, why) in silent {
-        let remedy = "see whether `ekiden server` runs there, or name other servers by --url or `ekiden context`";
+        let remedy = "check that `ekiden server` is running there, or select other servers with --url or `ekiden context`";
         check.add(status, format!("{server}: {why}"), remedy);
     }
-    check.or(format!("{} as named", answer(seen.servers.len())))
-}
-
-fn answer(n: usize) -> String {
-    if n == 1 { "1 answers".to_owned() } else { format!("{n} answer") }
+    check.or(format!("{} reachable", seen.servers.len()))
 }
 
 fn members(members: &[v3::Member]) -> Vec<Finding> {
@@ -150,26 +146,26 @@ fn members(members: &[v3::Member]) -> Vec<Finding> {
     let n_answer = members.iter().filter(|it| it.state.is_some()).count();
     let has_quorum = n_answer > members.len() / 2;
     for it in members.iter().filter(|it| it.state.is_none()) {
-        let why = it.reason.as_deref().unwrap_or("it says nothing");
+        let why = it.reason.as_deref().unwrap_or("no response");
         let status = if has_quorum { Mark::Odd } else { Mark::Wrong };
-        check.add(status, format!("{} does not answer: {why}", it.address), "see whether `ekiden server` runs there");
+        check.add(status, format!("{} is unreachable: {why}", it.address), "check that `ekiden server` is running there");
     }
     if !has_quorum {
         let what =
-            format!("{n_answer} of {} answer: without more than half of them nothing can be changed", members.len());
-        check.add(Mark::Wrong, what, "start the others again; what runs, runs on meanwhile");
+            format!("{n_answer} of {} reachable: without a majority, the cluster cannot accept changes", members.len());
+        check.add(Mark::Wrong, what, "restart the other servers; containers keep running in the meantime");
     }
     let leader = members.iter().find(|it| it.status == "leading");
     if leader.is_none() && has_quorum {
-        let remedy = "see whether they reach each other on the port for members, `link` in server.toml";
-        check.add(Mark::Wrong, "no member leads", remedy);
+        let remedy = "check that the servers can reach each other's RPC port (`rpc_listen` in server.toml)";
+        check.add(Mark::Wrong, "there is no leader", remedy);
     }
     for (it, state) in states(members).filter(|it| it.1.behind > BEHIND_MAX) {
         let what = format!("{} is {} entries behind", it.address, state.behind);
-        check.add(Mark::Odd, what, "see its disk and its network; it catches up by itself if they are well");
+        check.add(Mark::Odd, what, "check its disk and network; it catches up automatically once they are healthy");
     }
-    let leader = leader.map_or_else(String::new, |it| format!(", {} leads", it.address));
-    check.or(format!("{} of {} answer{leader}", n_answer, members.len()))
+    let leader = leader.map_or_else(String::new, |it| format!(", leader {}", it.address));
+    check.or(format!("{} of {} reachable{leader}", n_answer, members.len()))
 }
 
 fn states(members: &[v3::Member]) -> impl Iterator<Item = (&v3::Member, &v3::MemberState)> {
@@ -177,7 +173,7 @@ fn states(members: &[v3::Member]) -> impl Iterator<Item = (&v3::Member, &v3::Mem
 }
 
 fn clocks(members: &[v3::Member], now_ms: u64) -> Vec<Finding> {
-    const REMEDY: &str = "have its clock set by the network: chrony or systemd-timesyncd";
+    const REMEDY: &str = "synchronize its clock with chrony or systemd-timesyncd";
     let mut check = Check::new("clocks");
     let mut judge = |whose: &str, ahead_ms: i64| {
         let status = match ahead_ms.unsigned_abs() {
@@ -192,69 +188,69 @@ fn clocks(members: &[v3::Member], now_ms: u64) -> Vec<Finding> {
     for (it, state) in states(members) {
         judge(&it.address, state.clock_ahead_ms);
     }
-    // The answer took a while as well.
+    // Use a higher threshold for the local clock, to allow for the response time.
     let middle = states(members).find(|it| it.1.clock_ahead_ms.unsigned_abs() < CLOCK_ODD_MS);
     if let Some(then) = middle.and_then(|it| time::parse(&it.1.time)) {
         let own_ms = now_ms.cast_signed() - then.0.cast_signed();
         if own_ms.unsigned_abs() >= 5 * CLOCK_ODD_MS {
-            judge("this machine", own_ms);
+            judge("this host", own_ms);
         }
     }
-    check.or("they agree")
+    check.or("in sync")
 }
 
 fn disks(members: &[v3::Member]) -> Vec<Finding> {
     let mut check = Check::new("disks");
     for (it, state) in states(members) {
-        let remedy = format!("make room for {} there", state.data_dir);
+        let remedy = format!("free up space for {} on that host", state.data_dir);
         let free = state.disk_free.map(|it| it.0);
         let is_little =
             |free: f64| free < DISK_FREE_MIN_MIB || state.disk_size.is_some_and(|it| free < it.0 * DISK_FREE_MIN_SHARE);
         match free {
             _ if state.disk_full => check.add(Mark::Wrong, format!("the disk of {} is full", it.address), remedy),
             None => {
-                let what = format!("the disk of {} does not say how full it is", it.address);
-                check.add(Mark::Wrong, what, "see whether it hangs: `dmesg` there says so");
+                let what = format!("cannot read the free space on the disk of {}", it.address);
+                check.add(Mark::Wrong, what, "check `dmesg` on that host for a hung disk");
             }
             Some(free) if is_little(free) => {
-                let what = format!("{} are left on the disk of {}", text::mebibytes(free), it.address);
+                let what = format!("only {} free on the disk of {}", text::mebibytes(free), it.address);
                 check.add(Mark::Odd, what, remedy);
             }
             Some(_) => {}
         }
     }
-    check.or("members have room")
+    check.or("all servers have enough free space")
 }
 
-/// What is to be said of backups.
+/// Checks that backups are configured and recent.
 fn backups(members: &[v3::Member], now_ms: u64) -> Vec<Finding> {
     let mut check = Check::new("backups");
     let made = || states(members).filter_map(|(it, state)| Some((it, state.backup.as_ref()?)));
     for (it, backup) in made() {
         let last_ms = backup.last.as_deref().and_then(time::parse).map_or(0, |it| it.0);
-        // One may be under way, or have failed once.
+        // Allow for one backup that is in progress or has failed.
         if now_ms.saturating_sub(last_ms) <= 2 * 1000 * backup.every_seconds.max(BACKUP_SECONDS_MIN) {
             continue;
         }
         let since =
             backup.last.as_ref().map_or_else(|| "yet".to_owned(), |it| format!("for {}", text::age(now_ms, it)));
         let why = backup.problem.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
-        let what = format!("{} has written none {since}{why}", it.address);
-        check.add(Mark::Wrong, what, format!("see {} there: `ekiden runbook EkidenBackupOld`", backup.directory));
+        let what = format!("{} has not written a backup {since}{why}", it.address);
+        check.add(Mark::Wrong, what, format!("check {} on that host; see `ekiden runbook EkidenBackupOld`", backup.directory));
     }
     let n = made().count();
     if n == 0 {
-        // One member alone is somebody's attempt, most of the time; and one that is silent may be the one that does.
+        // A single server is usually a trial setup, and an unreachable server may be the one that takes backups.
         if members.len() < 2 || states(members).count() < members.len() {
             return Vec::new();
         }
         check.add(
             Mark::Odd,
-            "no member writes any: who loses all members loses what they know",
-            "add [backup] to server.toml: see \"Backups\" in the operators' manual",
+            "no backups are configured: losing all servers would lose the cluster state",
+            "add a [backup] section to server.toml",
         );
     }
-    check.or(format!("{} them", if n == 1 { "1 member writes" } else { "members write" }))
+    check.or(format!("enabled on {}", if n == 1 { "1 server" } else { "several servers" }))
 }
 
 fn versions(members: &[v3::Member], seen: &Seen) -> Vec<Finding> {
@@ -262,51 +258,51 @@ fn versions(members: &[v3::Member], seen: &Seen) -> Vec<Finding> {
     let of_members: BTreeSet<&str> = states(members).map(|it| it.1.version.as_str()).collect();
     let listed = |it: &BTreeSet<&str>| it.iter().copied().collect::<Vec<_>>().join(", ");
     if of_members.len() > 1 {
-        check.add(Mark::Odd, format!("members are of versions {}", listed(&of_members)), "finish the upgrade");
+        check.add(Mark::Odd, format!("servers run different versions: {}", listed(&of_members)), "finish the upgrade");
     }
     let Some(newest) = of_members.last() else { return Vec::new() };
     if !of_members.contains(&*seen.version) {
-        let what = format!("this program is {}, the cluster {newest}", seen.version);
-        check.add(Mark::Odd, what, "use the program of the cluster's version");
+        let what = format!("the CLI is version {}, but the cluster is {newest}", seen.version);
+        check.add(Mark::Odd, what, "use the CLI version that matches the cluster");
     }
     let other = |it: &&v3::Node| it.versions.get("agent").is_some_and(|it| !of_members.contains(&**it));
     for it in seen.nodes.iter().flatten().filter(other) {
-        let what = format!("the agent of {} is {}, the cluster {newest}", it.name, it.versions["agent"]);
-        check.add(Mark::Odd, what, "put the new program there and start the agent again: its containers run on");
+        let what = format!("the agent on {} is version {}, but the cluster is {newest}", it.name, it.versions["agent"]);
+        check.add(Mark::Odd, what, "install the new binary there and restart the agent; its containers keep running");
     }
-    check.or(format!("all are {newest}"))
+    check.or(format!("all on {newest}"))
 }
 
 fn nodes(nodes: &[v3::Node], breaker: Option<&v3::Breaker>) -> Vec<Finding> {
     let mut check = Check::new("nodes");
     if let Some(it) = breaker.filter(|it| it.open) {
-        let what = format!("{} of {} are silent at once, and none is given up", it.silent.len(), it.n_nodes);
-        check.add(Mark::Wrong, what, "`ekiden breaker show` says what it can be, and what to do");
+        let what = format!("{} of {} are unresponsive, so the circuit breaker is open and none is marked lost", it.silent.len(), it.n_nodes);
+        check.add(Mark::Wrong, what, "run `ekiden breaker show` for possible causes and fixes");
     }
     if nodes.is_empty() {
-        check.add(Mark::Odd, "there are none: nothing can run", "`ekiden agent` makes a node of a machine");
+        check.add(Mark::Odd, "no nodes, so nothing can run", "run `ekiden agent` on a host to add it as a node");
     }
     for it in nodes.iter().filter(|it| !matches!(&*it.status, "ready" | "silent")) {
         let name = &it.name;
-        let reason = it.reason.as_deref().unwrap_or("for no known reason");
+        let reason = it.reason.as_deref().unwrap_or("reason unknown");
         if it.status == "lost" {
-            let what = format!("{name} is lost since {}", it.lost_since.as_deref().unwrap_or("some time"));
+            let what = format!("{name} has been lost since {}", it.lost_since.as_deref().unwrap_or("an unknown time"));
             let remedy =
-                format!("start the machine and its agent; if it never comes back, `ekiden node forget {name}`");
+                format!("start the host and its agent; if it is gone permanently, run `ekiden node remove {name}`");
             check.add(Mark::Wrong, what, remedy);
             continue;
         }
         let remedy = match it.conditions.first().map(|it| it.name.as_str()) {
-            Some("docker-away") => format!("see the engine there: `systemctl status docker` on {name}"),
-            Some("disk-pressure") => format!("make room there: `docker system df` on {name}"),
-            Some("consul-away") => format!("see Consul's agent there: `consul members` on {name}"),
-            _ => format!("`ekiden node show {name}` says more"),
+            Some("docker-away") => format!("check Docker with `systemctl status docker` on {name}"),
+            Some("disk-pressure") => format!("free up disk space; see `docker system df` on {name}"),
+            Some("consul-away") => format!("check the Consul agent with `consul members` on {name}"),
+            _ => format!("run `ekiden node show {name}` for details"),
         };
         check.add(Mark::Odd, format!("{name} is {}: {reason}", it.status), remedy);
     }
     for it in nodes {
         let off = it.conditions.iter().filter(|it| it.name == "clock-wrong");
-        let remedy = || format!("see `timedatectl` on {0}; if all nodes say it, on the leader's machine", it.name);
+        let remedy = || format!("check `timedatectl` on {0}, or on the leader if all nodes report this", it.name);
         off.for_each(|of| check.add(Mark::Odd, format!("{}: {}", it.name, of.message), remedy()));
     }
     check.or(format!("{} ready", text::count(nodes.len(), "node")))
@@ -315,14 +311,14 @@ fn nodes(nodes: &[v3::Node], breaker: Option<&v3::Breaker>) -> Vec<Finding> {
 fn orphans(nodes: &[v3::Node]) -> Vec<Finding> {
     let mut check = Check::new("orphans");
     for it in nodes.iter().filter(|it| !it.orphans.is_empty()) {
-        let what = format!("{} on {} that nobody speaks of", text::count(it.orphans.len(), "container"), it.name);
+        let what = format!("{} orphaned on {}", text::count(it.orphans.len(), "container"), it.name);
         check.add(
             Mark::Odd,
             what,
-            "`ekiden orphan list` says why, `orphan adopt` manages them again, `orphan remove` ends them",
+            "inspect them with `ekiden orphan list`, then run `orphan adopt` or `orphan remove`",
         );
     }
-    check.or("there are none")
+    check.or("none")
 }
 
 fn deployments(deployments: &[v3::Deployment], now_ms: u64) -> Vec<Finding> {
@@ -332,10 +328,10 @@ fn deployments(deployments: &[v3::Deployment], now_ms: u64) -> Vec<Finding> {
     for it in under_way.iter().filter(|it| now_ms.saturating_sub(began(it)) > DEPLOYMENT_MS_MAX) {
         let apps: Vec<_> = it.changes.iter().map(|it| it.app.as_str()).collect();
         let why = it.waiting.first().map(|it| format!(": {it}")).unwrap_or_default();
-        let what = format!("{} is under way for {}{why}", apps.join(", "), text::age(now_ms, &it.version));
-        check.add(Mark::Odd, what, format!("`ekiden deployment rollback {}` takes it back", it.id));
+        let what = format!("the deployment of {} has been running for {}{why}", apps.join(", "), text::age(now_ms, &it.version));
+        check.add(Mark::Odd, what, format!("roll it back with `ekiden deployment rollback {}`", it.id));
     }
-    check.or(format!("{} under way, none is stuck", under_way.len()))
+    check.or(format!("{} running, none stuck", under_way.len()))
 }
 
 fn unchecked(seen: &Seen) -> impl Iterator<Item = Finding> {
@@ -361,15 +357,15 @@ fn app_health(queue: &[QueueItem], seen: &Seen) -> Vec<Finding> {
     for it in queue.iter().filter(|it| !reported.contains(it.id())) {
         let (id, n) = (it.id(), text::count(it.count as usize, "instance"));
         if !it.delay.overdue {
-            let remedy = format!("`ekiden queue {id}` shows its last lines");
-            check.add(Mark::Odd, format!("{id} fails again and again: it misses {n}"), remedy);
+            let remedy = format!("run `ekiden queue {id}` to see its last log lines");
+            check.add(Mark::Odd, format!("{id} keeps failing and is missing {n}"), remedy);
         } else if declines_everywhere(it) {
-            let what = format!("{id} waits for a node that takes it: it misses {n}");
-            check.add(Mark::Odd, what, format!("`ekiden queue {id}` says what each node lacks"));
+            let what = format!("{id} is missing {n}, which no node can run");
+            check.add(Mark::Odd, what, format!("run `ekiden queue {id}` to see what each node lacks"));
         }
     }
     if seen.apps.is_empty() {
-        return check.or("none waits");
+        return check.or("none waiting");
     }
     check.or(format!("{}, no problems", text::count(seen.apps.len(), "app")))
 }
@@ -380,10 +376,10 @@ fn machine(name: &'static str, seen: &Result<String, String>) -> Vec<Finding> {
         Ok(about) => check.or(about.clone()),
         Err(why) => {
             let remedy = match name {
-                "docker" => "a node needs the Docker engine: install it, and start it by `systemctl start docker`",
-                _ => "instances are found by Consul's agent, where `consul.address` in agent.toml names one",
+                "docker" => "a node needs Docker; install it and run `systemctl start docker`",
+                _ => "for service discovery, run a Consul agent and set `consul.address` in agent.toml",
             };
-            // An agent does without Consul.
+            // Consul is optional.
             let status = if name == "docker" { Mark::Wrong } else { Mark::Odd };
             check.add(status, why.clone(), remedy);
             check.findings
@@ -456,7 +452,7 @@ mod tests {
         }
     }
 
-    /// Everything that is not well, a line each.
+    /// Returns one line per warning or problem.
     fn found(seen: &Seen) -> Vec<String> {
         let all = examine(seen);
         assert!(all.iter().all(|it| (it.status == Mark::Well) == it.remedy.is_none()), "{all:?}");
@@ -465,7 +461,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_that_is_well_has_a_line_for_each_check() {
+    fn healthy_cluster_passes_every_check() {
         let checks: Vec<_> = examine(&well()).iter().map(|it| (it.check, it.status)).collect();
         let names = [
             "servers",
@@ -484,7 +480,7 @@ mod tests {
     }
 
     #[test]
-    fn each_fault_is_found_with_its_remedy() {
+    fn finds_each_problem_with_a_fix() {
         type Break = fn(&mut Seen);
         let cases: [(Break, &[&str]); 19] = [
             (
@@ -509,28 +505,28 @@ mod tests {
                 },
                 &["✗ servers: http://b: refused"],
             ),
-            (|it| it.members.as_mut().unwrap()[2] = silent(3), &["! members: m3 does not answer: refused"]),
+            (|it| it.members.as_mut().unwrap()[2] = silent(3), &["! members: m3 is unreachable: refused"]),
             (
                 |it| it.members = Some(vec![member(1, "leaderless"), silent(2), silent(3)]),
                 &[
-                    "✗ members: m2 does not answer: refused",
-                    "✗ members: m3 does not answer: refused",
-                    "✗ members: 1 of 3 answer: without more than half of them nothing can be changed",
+                    "✗ members: m2 is unreachable: refused",
+                    "✗ members: m3 is unreachable: refused",
+                    "✗ members: 1 of 3 reachable: without a majority, the cluster cannot accept changes",
                 ],
             ),
-            (|it| it.members.as_mut().unwrap()[0].status = "leaderless".to_owned(), &["✗ members: no member leads"]),
+            (|it| it.members.as_mut().unwrap()[0].status = "leaderless".to_owned(), &["✗ members: there is no leader"]),
             (
                 |it| it.members.as_mut().unwrap()[1].state.as_mut().unwrap().clock_ahead_ms = -12_000,
                 &["✗ clocks: the clock of m2 is 12.0 s behind"],
             ),
-            (|it| it.now_ms += 7000, &["! clocks: the clock of this machine is 7.0 s ahead"]),
+            (|it| it.now_ms += 7000, &["! clocks: the clock of this host is 7.0 s ahead"]),
             (
                 |it| it.members.as_mut().unwrap()[1].state.as_mut().unwrap().disk_full = true,
                 &["✗ disks: the disk of m2 is full"],
             ),
             (
                 |it| it.members.as_mut().unwrap()[1].state.as_mut().unwrap().disk_free = Some(Number(512.0)),
-                &["! disks: 512M are left on the disk of m2"],
+                &["! disks: only 512M free on the disk of m2"],
             ),
             (
                 |it| {
@@ -539,21 +535,21 @@ mod tests {
                     let (directory, problem) = ("/b".to_owned(), Some("no room".to_owned()));
                     state.backup = Some(v3::BackupState { directory, every_seconds: 3600, last, problem });
                 },
-                &["✗ backups: m2 has written none for 2h: no room"],
+                &["✗ backups: m2 has not written a backup for 2h: no room"],
             ),
             (
                 |it| it.members.as_mut().unwrap()[0].state.as_mut().unwrap().backup = None,
-                &["! backups: no member writes any: who loses all members loses what they know"],
+                &["! backups: no backups are configured: losing all servers would lose the cluster state"],
             ),
-            (|it| it.version = "2.0.0".to_owned(), &["! versions: this program is 2.0.0, the cluster 1.0.0"]),
+            (|it| it.version = "2.0.0".to_owned(), &["! versions: the CLI is version 2.0.0, but the cluster is 1.0.0"]),
             (
                 |it| {
                     let away = Some("Docker does not answer");
                     it.nodes = Some(vec![node("a", "lost", None), node("b", "degraded", away)]);
                 },
-                &["✗ nodes: a is lost since some time", "! nodes: b is degraded: Docker does not answer"],
+                &["✗ nodes: a has been lost since an unknown time", "! nodes: b is degraded: Docker does not answer"],
             ),
-            (|it| it.nodes = Some(Vec::new()), &["! nodes: there are none: nothing can run"]),
+            (|it| it.nodes = Some(Vec::new()), &["! nodes: no nodes, so nothing can run"]),
             (
                 |it| {
                     let deployment = json!({
@@ -562,7 +558,7 @@ mod tests {
                     });
                     it.deployments = Some(vec![serde_json::from_value(deployment).unwrap()]);
                 },
-                &["! deployments: /a is under way for 24m: no room"],
+                &["! deployments: the deployment of /a has been running for 24m: no room"],
             ),
             (|it| it.machine[0].1 = Err("there is none".to_owned()), &["✗ docker: there is none"]),
         ];

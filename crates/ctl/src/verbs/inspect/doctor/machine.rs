@@ -1,44 +1,44 @@
-//! What a node needs of its machine: whether it answers here.
+//! Checks that this host has the services that a node needs.
 
 use std::path::Path;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpStream, UnixStream};
 
-/// Where the engine listens unless it was told otherwise.
+/// Docker's default socket.
 const DOCKER: &str = "/var/run/docker.sock";
 const CONSUL: &str = "127.0.0.1:8500";
 
-/// What runs on this machine answers at once.
+/// Local services respond quickly.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// Whether the Docker engine answers, and which version it is.
+/// Returns the Docker daemon's version, or why it is unavailable.
 pub(super) async fn docker() -> Result<String, String> {
     if !Path::new(DOCKER).exists() {
-        return Err(format!("there is no engine at {DOCKER}"));
+        return Err(format!("no Docker socket at {DOCKER}"));
     }
     let answer = within(async { ask(UnixStream::connect(DOCKER).await?, "/version").await }).await;
-    let answer = answer.map_err(|why| format!("the engine at {DOCKER} does not answer: {why}"))?;
-    let version = answer["Version"].as_str().unwrap_or("of no known version");
-    Ok(format!("the engine answers, {version}"))
+    let answer = answer.map_err(|why| format!("the Docker daemon at {DOCKER} is not responding: {why}"))?;
+    let version = answer["Version"].as_str().unwrap_or("unknown");
+    Ok(format!("running, version {version}"))
 }
 
-/// Whether a Consul agent answers, and which version it is.
+/// Returns the Consul agent's version, or why it is unavailable.
 pub(super) async fn consul() -> Result<String, String> {
     let answer = within(async { ask(TcpStream::connect(CONSUL).await?, "/v1/agent/self").await }).await;
-    let answer = answer.map_err(|why| format!("no agent answers at {CONSUL}: {why}"))?;
-    let version = answer["Config"]["Version"].as_str().unwrap_or("of no known version");
-    Ok(format!("an agent answers, {version}"))
+    let answer = answer.map_err(|why| format!("no Consul agent is responding at {CONSUL}: {why}"))?;
+    let version = answer["Config"]["Version"].as_str().unwrap_or("unknown");
+    Ok(format!("running, version {version}"))
 }
 
 async fn within(answer: impl Future<Output = std::io::Result<serde_json::Value>>) -> Result<serde_json::Value, String> {
     match tokio::time::timeout(PATIENCE, answer).await {
         Ok(answer) => answer.map_err(|it| it.to_string()),
-        Err(_) => Err(format!("nothing for {} s", PATIENCE.as_secs())),
+        Err(_) => Err(format!("timed out after {} s", PATIENCE.as_secs())),
     }
 }
 
-/// One question by HTTP 1.0, which ends the connection behind its answer.
+/// Sends an HTTP/1.0 request, so that the server closes the connection after its response.
 async fn ask(mut stream: impl AsyncRead + AsyncWrite + Unpin, path: &str) -> std::io::Result<serde_json::Value> {
     stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n").as_bytes()).await?;
     let mut answer = String::new();
@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn an_answer_is_read_to_its_end() {
+    async fn reads_response_until_eof() {
         let (mine, mut theirs) = tokio::io::duplex(1024);
         let answer = b"HTTP/1.0 200 OK\r\n\r\n{\"Version\": \"20.10\"}";
         theirs.write_all(answer).await.unwrap();

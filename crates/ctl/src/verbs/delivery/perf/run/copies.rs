@@ -1,4 +1,4 @@
-//! Copies of an app, one of each side, in an environment that goes with them.
+//! Runs one copy of an app per side, in a temporary environment.
 
 use super::definition;
 use super::load::{Requests, Source};
@@ -20,16 +20,15 @@ use tokio::task::JoinSet;
 use wire::v2::{AppSingle, DeploymentResult, Task};
 use wire::v3::{AppSummary, Deployed, EnvironmentRequest, Usage, Used};
 
-/// What is left where nobody ended it goes so long after the last run began.
+/// If cleanup fails, the environment expires this long after the last run started.
 const KEPT: Duration = Duration::from_hours(1);
 
-/// A job that makes load may take so long.
 const LOAD_TIMEOUT: Duration = Duration::from_mins(30);
 
-/// What instances use is known for spans of so many seconds, which begin at any time.
+/// Resource usage is sampled in intervals of this many seconds, with arbitrary alignment.
 const SPAN_S: u64 = 5;
 
-/// Before what is measured there is load for so long: then all of the first span is under it, wherever that begins.
+/// Load starts this long before the measurement, so that the first interval is fully under load.
 const LEAD: Duration = Duration::from_secs(SPAN_S + 1);
 
 /// Two copies of an app, of which at most one has an instance.
@@ -39,13 +38,13 @@ pub(super) struct Copies {
     definitions: Pair<Map<String, Value>>,
     load: Source,
     timeout: Duration,
-    /// On which all run, once the first has found it.
+    /// The node of the first run, which all later runs use.
     node: Option<String>,
     n_runs: u32,
 }
 
 impl Copies {
-    /// Those of an app that is there; nothing is made yet.
+    /// Prepares copies of an existing app without creating anything.
     pub(super) async fn of(
         session: &Session<'_>,
         app: &str,
@@ -58,22 +57,22 @@ impl Copies {
         let group = format!("{around}/perf-{}", &deploy::random_key()[..8]);
         let copy = |side: &str, image: &str| {
             let copy = definition::copy(&value["app"], &format!("{group}/{side}"), image);
-            copy.map_err(|why| Error::new(Kind::Usage, format!("{app} cannot be copied: {why}")))
+            copy.map_err(|why| Error::new(Kind::Usage, format!("cannot copy {app}: {why}")))
         };
         let definitions = Pair { parent: copy("parent", &images.parent)?, child: copy("child", &images.child)? };
         Ok(Self { group, definitions, load, timeout, node: None, n_runs: 0 })
     }
 
-    /// Ends the environment. Where that cannot be, it says so: there is more to be told than that.
+    /// Removes the environment. A failure is only a warning, because the comparison's result matters more.
     pub(super) async fn remove(&self, session: &mut Session<'_>) {
         let ended = session.tell_empty(Request::delete(env::url(&self.group))).await;
         if let Err(err) = ended.or_else(|err| if err.kind == Kind::NotFound { Ok(()) } else { Err(err) }) {
-            let what = format!("{} is left, and goes by itself within an hour: {}", self.group, err.what);
+            let what = format!("cannot remove {}, which expires within an hour: {}", self.group, err.what);
             session.note_toned("warning: ", Tone::Busy, &what);
         }
     }
 
-    /// Makes the environment, or has it go on for longer.
+    /// Creates the environment or extends its lifetime.
     async fn renew(&self, session: &Session<'_>) -> Result<()> {
         let ttl = Some(format!("{}s", KEPT.as_secs()));
         env::put(session, &self.group, &EnvironmentRequest { ttl, ..EnvironmentRequest::default() }).await?;
@@ -86,13 +85,13 @@ impl Copies {
         self.settle(session, deployed.deployment.id, self.timeout).await
     }
 
-    /// Waits until a deployment is done.
+    /// Waits for a deployment to finish.
     async fn settle(&self, session: &mut Session<'_>, deployment: String, timeout: Duration) -> Result<()> {
         let wait = Wait { is_wanted: true, timeout, fail_fast: true, is_terse: true };
         let ends = follow::follow(session, vec![deployment], &wait).await?;
         match ends.iter().find(|it| it.verdict != Verdict::Succeeded) {
             None => Ok(()),
-            // It does not go on: all of it is removed.
+            // Drop the hint, because the deployment is about to be removed.
             Some(end) => Err(Error { hint: None, ..change::failure(end, &wait) }),
         }
     }
@@ -104,7 +103,7 @@ impl Copies {
         }
     }
 
-    /// Gives one side an instance, or takes it away.
+    /// Scales one side to zero or one instance.
     async fn scale(&self, session: &mut Session<'_>, side: Side, instances: u32) -> Result<()> {
         let definition = self.definition(side);
         let mut body = json!({ "instances": instances });
@@ -117,12 +116,12 @@ impl Copies {
         self.settle(session, result.deployment_id, self.timeout).await
     }
 
-    /// Measures the one that runs.
+    /// Measures the running instance.
     async fn measure(&mut self, session: &mut Session<'_>, side: Side, what: &str) -> Result<Vec<Reading>> {
         let request = Request::get(format!("/v2/apps{}", id(self.definition(side))));
         let (app, _) = session.ask::<AppSingle>(request).await?;
         let task = app.app.tasks.into_iter().flatten().find(|it| it.state == "TASK_RUNNING");
-        let task = task.ok_or_else(|| Error::new(Kind::Failed, "its instance has ended"))?;
+        let task = task.ok_or_else(|| Error::new(Kind::Failed, "the instance exited"))?;
         self.node.clone_from(&task.slave_id);
         let host = if task.host.contains(':') { format!("[{}]", task.host) } else { task.host.clone() };
         let target = task.ports.first().map(|port| format!("{host}:{port}"));
@@ -139,13 +138,13 @@ impl Copies {
         };
         if let Some(bad) = answers.as_ref().filter(|it| side == Side::Parent && it.are_all_bad()) {
             let why = bad.fault.as_deref().unwrap_or_default();
-            let err = Error::new(Kind::Usage, format!("the parent has no good answer to any request: {why}"));
-            return Err(err.hint("--path says what is asked for, --header and --body how"));
+            let err = Error::new(Kind::Usage, format!("every request to the parent failed: {why}"));
+            return Err(err.hint("adjust the request with --path, --header and --body"));
         }
         Ok(readings(start(&task), &used, answers.as_ref()))
     }
 
-    /// Has a job make the load, and returns what was used while it ran.
+    /// Runs a job that generates the load, and returns the usage while it ran.
     async fn under_job(
         &self,
         session: &mut Session<'_>,
@@ -157,9 +156,9 @@ impl Copies {
         let job = json!({
             "id": id, "instances": 1, "cpus": 0.5, "mem": 256,
             "container": { "type": "DOCKER", "docker": { "image": image } },
-            // There it reaches all that its node reaches.
+            // On the host network, it can reach everything that its node can.
             "networks": [{ "mode": "host" }],
-            // It runs when its definition is another one.
+            // A job runs again only if its definition changes.
             "env": { "TARGET": target.unwrap_or_default(), "RUN": self.n_runs.to_string() },
             "labels": { "EKIDEN_JOB": "true", "EKIDEN_TIMEOUT": LOAD_TIMEOUT.as_secs().to_string() },
         });
@@ -192,7 +191,7 @@ impl Sides for Copies {
     }
 }
 
-/// Asks an instance for so long, and returns what it used meanwhile and how it answered.
+/// Sends requests to an instance, and returns its usage and response statistics.
 async fn under_requests(
     session: &mut Session<'_>,
     requests: Requests,
@@ -201,7 +200,7 @@ async fn under_requests(
     task: &Task,
     what: &str,
 ) -> Result<(Vec<Used>, Answers)> {
-    // It ends with us.
+    // Dropping the set aborts the task.
     let mut asking = JoinSet::new();
     asking.spawn(requests.send(target, LEAD + lasting));
     patiently(session, what, tokio::time::sleep(LEAD + lasting)).await;
@@ -210,10 +209,10 @@ async fn under_requests(
     Ok((used, Answers::of(&sent, LEAD, lasting)))
 }
 
-/// From when on spans are asked for, such that the first began no sooner than [`LEAD`] before the last so many seconds.
+/// Returns a `since` value whose first interval starts at most [`LEAD`] before the last `lasting` seconds.
 ///
-/// The server tells the span in which that moment lies, and spans by their ends: the first one ends after it, less one span,
-/// and began another one sooner. No clocks are compared, but for those of the cluster.
+/// The server labels intervals by their end and includes the one that contains the given time, so the first can start
+/// up to two intervals earlier. A relative time avoids comparing the local clock with the cluster's.
 fn last(lasting: Duration) -> String {
     format!("{}s", lasting.as_secs().saturating_sub(SPAN_S - 1))
 }
@@ -224,7 +223,7 @@ async fn usage(session: &Session<'_>, task: &Task, since: &str) -> Result<Vec<Us
     Ok(usage.instances.into_iter().flat_map(|it| it.values).collect())
 }
 
-/// From when it was placed until it was healthy; without health checks, until it ran.
+/// Returns the time from placement until the task was healthy, or running if it has no health checks.
 fn start(task: &Task) -> Option<Duration> {
     let time = |it: &Option<String>| wire::time::parse(it.as_deref()?);
     let healthy = task.health_check_results.iter().flatten().filter_map(|it| time(&it.first_success)).max();

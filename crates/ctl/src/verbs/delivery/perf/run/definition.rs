@@ -1,21 +1,22 @@
-//! What a copy of an app is that runs beside it: in nobody's way, and asked by nobody but us.
+//! Builds an isolated copy of an app's definition that receives no production traffic.
 
 use crate::manifest::appfile::is_job;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use wire::definition::BESIDE;
 
-/// What the app alone has: by its labels it is found, and sent requests.
+/// Fields that are not copied. The labels would make the copy discoverable and route traffic to it.
 const OWN: [&str; 4] = ["dependencies", "labels", "requirePorts", "version"];
 
-/// The definition of a copy with this id and image, made of what a server printed of the app. It has no instance yet.
+/// Returns a copy of an app, as the API returns it, with a new ID and image and no instances.
 ///
 /// # Errors
-/// Why there can be none.
+///
+/// Fails if the app cannot be copied safely.
 pub(super) fn copy(app: &Value, id: &str, image: &str) -> Result<Map<String, Value>, String> {
     let labels: BTreeMap<String, String> = serde_json::from_value(app["labels"].clone()).unwrap_or_default();
     if is_job(&labels) {
-        return Err("it is a job, which ends by itself; `ekiden perf compare` compares what ends".to_owned());
+        return Err("it is a job; use `ekiden perf compare` for commands that exit".to_owned());
     }
     let mut copy = app.clone();
     for volume in list(&mut copy, "/container/volumes") {
@@ -32,15 +33,15 @@ pub(super) fn copy(app: &Value, id: &str, image: &str) -> Result<Map<String, Val
         env.remove("CONSUL_SERVICE_NAME");
     }
     copy["container"]["docker"]["image"] = image.into();
-    let Value::Object(mut copy) = copy else { return Err("its definition is none".to_owned()) };
+    let Value::Object(mut copy) = copy else { return Err("its definition is not an object".to_owned()) };
     copy.retain(|name, _| !BESIDE.contains(&name.as_str()) && !OWN.contains(&name.as_str()));
-    // It is measured as soon as it is healthy.
+    // Measure as soon as it is healthy.
     let own = [("id", id.into()), ("instances", 0.into()), ("labels", json!({ "EKIDEN_MIN_LIVE": "0" }))];
     copy.extend(own.map(|(name, value)| (name.to_owned(), value)));
     Ok(copy)
 }
 
-/// Asks for any ports, and for none that the app has.
+/// Replaces fixed ports with dynamic ones.
 fn free_ports(copy: &mut Value) {
     let mut fixed = Vec::new();
     for it in list(copy, "/portDefinitions") {
@@ -53,7 +54,7 @@ fn free_ports(copy: &mut Value) {
         it["servicePort"] = 0.into();
         it["labels"] = json!({});
     }
-    // On the node's own network a check that names a port would ask the app.
+    // On the host network, a check with a fixed port would reach the original app.
     for check in list(copy, "/healthChecks").filter_map(Value::as_object_mut) {
         if let Some(n) = fixed.iter().position(|it| Some(it) == check.get("port")) {
             check.remove("port");
@@ -62,7 +63,7 @@ fn free_ports(copy: &mut Value) {
     }
 }
 
-/// The items of a list; none where there is no list.
+/// Returns the items of the list at `path`, if any.
 fn list<'a>(of: &'a mut Value, path: &str) -> impl Iterator<Item = &'a mut Value> + use<'a> {
     of.pointer_mut(path).and_then(Value::as_array_mut).into_iter().flatten()
 }
@@ -76,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_has_all_but_what_would_be_in_the_way() {
+    fn copy_drops_conflicting_fields() {
         let app = json!({
             "id": "/pay/api", "version": "2026-11-21T05:24:40.000Z", "instances": 3, "cpus": 0.5, "tasksRunning": 3,
             "labels": { "HAPROXY_GROUP": "external" }, "dependencies": ["/pay/db"], "constraints": [["zone", "IS", "a"]],
@@ -100,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn a_check_of_a_port_of_the_node_asks_the_copy() {
+    fn fixed_port_check_targets_the_copy() {
         let app = json!({
             "portDefinitions": [{ "port": 8080 }, { "port": 8081 }], "requirePorts": true,
             "healthChecks": [{ "port": 8081, "path": "/health" }, { "portIndex": 0 }],
@@ -111,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_write_to_the_apps_data_or_ends_is_not_copied() {
+    fn rejects_jobs_and_shared_writable_volumes() {
         let with = |volume: Value| json!({ "container": { "volumes": [volume] } });
         for (app, expect) in [
             (with(json!({ "hostPath": "/srv", "mode": "RW" })), Some("it writes to '/srv'")),

@@ -1,5 +1,4 @@
-//! The load under which both sides run: requests at a constant rate, whether the ones before are answered or not, or an image
-//! that makes them.
+//! Load generation: open-loop requests at a constant rate, or a job from an image.
 
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
@@ -15,47 +14,48 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-/// An answer that takes longer is none.
+/// Slower responses count as failures.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
 
-/// So many requests wait for their answers at once; each is a connection.
+/// The maximum number of requests in flight. Each uses a connection.
 const WAITING_MAX: usize = 500;
 
-/// More a second would measure who asks.
+/// A higher rate would measure the load generator instead.
 const RATE_MAX: f64 = 10_000.0;
 
-/// What both sides are asked.
+/// The load options.
 #[derive(Clone, Debug, Args)]
 pub(super) struct Load {
-    /// So many requests a second, whether the ones before are answered or not; 0 for an app that nobody asks
+    /// Requests per second, regardless of pending responses; 0 sends none
     #[arg(long, value_name = "N/s", default_value = "50/s", value_parser = rate)]
     rate: f64,
-    /// What is asked for; of several each in turn
+    /// The path to request; several are used in turn
     #[arg(long = "path", value_name = "PATH", default_value = "/", value_parser = path)]
     paths: Vec<String>,
-    /// A file that is sent with each request, by POST
+    /// POST this file as the body of each request
     #[arg(long, value_name = "FILE")]
     body: Option<String>,
-    /// One more header of each request; may be given more than once
+    /// Add this header to each request; repeatable
     #[arg(long = "header", value_name = "NAME:VALUE", value_parser = header)]
     headers: Vec<(HeaderName, HeaderValue)>,
-    /// How long each run is measured; it takes six seconds more
+    /// How long to measure each run, after six seconds of warm-up
     #[arg(long = "for", value_name = "TIME", default_value = "10s", value_parser = lasting)]
     lasting: Duration,
-    /// Run this image as a job for the load instead; it finds the app at $TARGET, and each run is measured until it ends
+    /// Generate the load with a job from this image instead; it finds the app at $TARGET, and each run lasts until it
+    /// exits
     #[arg(long = "load", value_name = "IMAGE", conflicts_with_all = ["rate", "paths", "body", "headers", "lasting"])]
     image: Option<String>,
 }
 
 fn rate(typed: &str) -> Result<f64, String> {
     let number = typed.strip_suffix("/s").unwrap_or(typed).parse::<f64>().ok();
-    let wrong = || format!("`{typed}` is no rate: write 50/s; {RATE_MAX}/s are the most");
+    let wrong = || format!("`{typed}` is not a valid rate; use a form such as 50/s, up to {RATE_MAX}/s");
     number.filter(|it| (0.0..=RATE_MAX).contains(it)).ok_or_else(wrong)
 }
 
 fn path(typed: &str) -> Result<String, String> {
     let is_one = typed.starts_with('/') && typed.parse::<hyper::Uri>().is_ok();
-    if is_one { Ok(typed.to_owned()) } else { Err("a path is expected, such as /orders?page=1".to_owned()) }
+    if is_one { Ok(typed.to_owned()) } else { Err("expected a path such as /orders?page=1".to_owned()) }
 }
 
 fn header(typed: &str) -> Result<(HeaderName, HeaderValue), String> {
@@ -63,30 +63,30 @@ fn header(typed: &str) -> Result<(HeaderName, HeaderValue), String> {
         let (name, value) = typed.split_once(':')?;
         Some((name.trim().parse().ok()?, value.trim().parse().ok()?))
     };
-    header().ok_or_else(|| "a header is expected, such as Accept:application/json".to_owned())
+    header().ok_or_else(|| "expected a header such as Accept:application/json".to_owned())
 }
 
 fn lasting(typed: &str) -> Result<Duration, String> {
     let lasting = wire::time::parse_duration(typed)?;
-    // What instances use is measured every five seconds, and known for an hour.
+    // Usage is sampled every five seconds and kept for an hour.
     let is_one = (Duration::from_secs(5)..=Duration::from_mins(30)).contains(&lasting);
     if is_one {
         Ok(Duration::from_secs(lasting.as_secs()))
     } else {
-        Err("5s are the least, and 30m the most".to_owned())
+        Err("must be between 5s and 30m".to_owned())
     }
 }
 
-/// What a run is measured under.
+/// The source of the load.
 #[derive(Clone, Debug)]
 pub(super) enum Source {
-    /// Our own requests, for so long.
+    /// The built-in generator, for this duration.
     Requests(Requests, Duration),
-    /// A job of this image, until it ends.
+    /// A job from this image, until it exits.
     Image(String),
 }
 
-/// Requests, and how many of them are sent in a second.
+/// The requests to send, and their rate.
 #[derive(Clone, Debug)]
 pub(super) struct Requests {
     rate: f64,
@@ -97,13 +97,13 @@ pub(super) struct Requests {
 }
 
 impl Load {
-    /// What was meant, with the body's file read.
+    /// Resolves the options and reads the body file.
     pub(super) fn read(&self, session: &Session<'_>) -> Result<Source> {
         if let Some(image) = &self.image {
             return Ok(Source::Image(image.clone()));
         }
         let body = self.body.as_ref().map(|file| {
-            let failed = |err| Error::new(Kind::NotFound, format!("the body cannot be read: {err}")).at(file);
+            let failed = |err| Error::new(Kind::NotFound, format!("cannot read the request body: {err}")).at(file);
             std::fs::read(session.path(file)).map_err(failed)
         });
         let body = body.transpose()?;
@@ -118,24 +118,24 @@ impl Load {
     }
 }
 
-/// What became of a request.
+/// The result of a request.
 #[derive(Clone, Debug)]
 pub(super) struct Sent {
-    /// When it was to be sent, from the first one on.
+    /// Its scheduled time, relative to the first request.
     pub(super) due: Duration,
-    /// From then until its whole answer was there.
+    /// The time from then until the response was complete.
     pub(super) took: Duration,
-    /// Why that is no good answer.
+    /// Why it failed, if it did.
     pub(super) fault: Option<String>,
 }
 
 impl Requests {
-    /// Whether there are any.
+    /// Returns whether the rate is zero.
     pub(super) fn are_none(&self) -> bool {
         self.rate == 0.0
     }
 
-    /// Asks whom it finds at `target`, for so long; returns when the last one is answered.
+    /// Sends requests to `target` for `lasting`, then waits for the remaining responses.
     pub(super) async fn send(self, target: String, lasting: Duration) -> Vec<Sent> {
         let client: Client<HttpConnector, Full<Bytes>> = Client::builder(TokioExecutor::new()).build_http();
         let began = Instant::now();
@@ -150,7 +150,7 @@ impl Requests {
                 all.extend(done);
             }
             if waiting.len() >= WAITING_MAX {
-                let fault = Some(format!("{WAITING_MAX} others wait for their answers"));
+                let fault = Some(format!("{WAITING_MAX} requests are already in flight"));
                 all.push(Sent { due, took: Duration::ZERO, fault });
                 continue;
             }
@@ -161,7 +161,7 @@ impl Requests {
                     Ok(request) => timeout_at(began + due + ANSWERED_WITHIN, answer(&client, request)).await,
                     Err(err) => Ok(Err(err.to_string())),
                 };
-                let fault = fault.unwrap_or_else(|_| Err("no answer within 10 s".to_owned())).err();
+                let fault = fault.unwrap_or_else(|_| Err("timed out after 10 s".to_owned())).err();
                 Sent { due, took: (began + due).elapsed(), fault }
             });
         }
@@ -178,7 +178,7 @@ impl Requests {
     }
 }
 
-/// Reads all of an answer.
+/// Sends a request and reads the whole response.
 async fn answer(client: &Client<HttpConnector, Full<Bytes>>, request: Request<Full<Bytes>>) -> Result<(), String> {
     let mut answer = client.request(request).await.map_err(|err| err.to_string())?;
     while let Some(part) = answer.frame().await {
@@ -200,11 +200,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn requests_come_whether_the_ones_before_are_answered_or_not() {
+    async fn sends_requests_without_waiting_for_responses() {
         const N: usize = 20;
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let target = listener.local_addr().unwrap().to_string();
-        // Nobody is answered before all have asked.
+        // Respond only after all requests have arrived.
         let server = tokio::spawn(async move {
             let mut asked = Vec::new();
             while asked.len() < N {
@@ -225,14 +225,14 @@ mod tests {
         sent.sort_by_key(|it| it.due);
         let (first, last) = (&sent[0], &sent[N - 1]);
         assert_eq!((sent.len(), last.due), (N, Duration::from_millis(95)));
-        // What one waits counts from when it was due.
+        // Latency is measured from the scheduled time.
         assert!(first.took >= last.due, "{first:?}");
         let faults: Vec<&str> = sent.iter().filter_map(|it| it.fault.as_deref()).collect();
         assert_eq!(faults, ["HTTP 503 Service Unavailable"]);
     }
 
     #[tokio::test]
-    async fn who_does_not_listen_has_no_good_answer() {
+    async fn refused_connections_count_as_failures() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let target = listener.local_addr().unwrap().to_string();
         drop(listener);
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn a_load_is_said_in_words_that_have_a_meaning() {
+    fn validates_load_options() {
         assert_eq!([rate("50/s"), rate("0.5"), rate("0")], [Ok(50.0), Ok(0.5), Ok(0.0)]);
         assert_eq!(lasting("1m"), Ok(Duration::from_mins(1)));
         assert!(path("/orders?page=1").is_ok() && header("Accept: text/html").is_ok());

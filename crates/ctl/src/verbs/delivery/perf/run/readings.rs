@@ -1,31 +1,31 @@
-//! What a run has shown, made of what was measured in it.
+//! Derives a run's metrics from its measurements.
 
 use super::load::Sent;
 use perf::reading::{Better, Reading, Value};
 use std::time::Duration;
 use wire::v3::Used;
 
-/// Who uses less than this part of a core does nothing: what is left is chance.
+/// Below this fraction of a core, an instance is idle and its usage is noise.
 const IDLE_CPUS: f64 = 0.005;
 
-/// Whoever has less memory counts as having so much: what differs below it is chance, and nobody would miss it.
+/// Smaller memory values are raised to this, because differences below it are noise.
 const SMALL_BYTES: f64 = 4.0 * 1024.0 * 1024.0;
 
-/// How requests were answered in the part of a run that is measured.
+/// Response statistics for the measured part of a run.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Answers {
-    /// Of the good answers, in seconds, the shortest first.
+    /// Sorted latencies of the successful requests, in seconds.
     latencies: Vec<f64>,
     n_failed: u64,
     n_due: u64,
-    /// So many good answers came in a second.
+    /// Successful responses per second.
     rate: f64,
-    /// Why the first that failed did so.
+    /// The first failure.
     pub(super) fault: Option<String>,
 }
 
 impl Answers {
-    /// Those of what was due from then on, for so long.
+    /// Summarizes the requests that were due within `lasting` after `from`.
     pub(super) fn of(sent: &[Sent], from: Duration, lasting: Duration) -> Self {
         let is_in = |it: Duration| (from..from + lasting).contains(&it);
         let (bad, good): (Vec<&Sent>, Vec<&Sent>) =
@@ -42,13 +42,13 @@ impl Answers {
         }
     }
 
-    /// Whether there were requests, and none had a good answer.
+    /// Returns whether there were requests and all of them failed.
     pub(super) const fn are_all_bad(&self) -> bool {
         self.n_failed == self.n_due && self.n_due > 0
     }
 }
 
-/// The readings of a run: how long its instance took to start, what it used, and how it answered, where it was asked.
+/// Returns a run's metrics: start time, resource usage and any response statistics.
 pub(super) fn readings(start: Option<Duration>, used: &[Used], answers: Option<&Answers>) -> Vec<Reading> {
     let mut readings = Vec::new();
     let mut tell = |metric: &str, unit: &str, value: Option<f64>| {
@@ -67,7 +67,7 @@ pub(super) fn readings(start: Option<Duration>, used: &[Used], answers: Option<&
     }));
     match answers {
         Some(it) => {
-            // Nothing at all stands for no work.
+            // Zero means that no work was done.
             let each = |used: f64| if it.rate > 0.0 { used / it.rate } else { 0.0 };
             tell("cpu-per-request", "s", cpus.map(each));
             tell("network-per-request", "bytes", network.map(each));
@@ -109,7 +109,7 @@ fn mean(values: impl Iterator<Item = f64>) -> Option<f64> {
     (n > 0).then(|| sum / f64::from(n))
 }
 
-/// The smallest value that so large a part of all does not exceed; they are in order.
+/// Returns the nearest-rank quantile of sorted values.
 fn quantile(values: &[f64], part: f64) -> Option<f64> {
     let at = (values.len() as f64 * part).ceil() as usize;
     values.get(at.saturating_sub(1)).copied()
@@ -130,7 +130,7 @@ mod tests {
         }
     }
 
-    /// A request each 100 ms, of which each tenth fails and each answer takes as many milliseconds as it has a number.
+    /// One request every 100 ms. Every tenth fails, and request `n` takes `n` ms.
     fn sent() -> Vec<Sent> {
         let one = |n: u64| Sent {
             due: Duration::from_millis(100 * n),
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_under_requests_tells_what_each_costs() {
+    fn reports_cost_per_request() {
         let answers = Answers::of(&sent(), Duration::from_secs(10), Duration::from_secs(10));
         assert_eq!((answers.fault.as_deref(), answers.are_all_bad()), (Some("the 109th"), false));
         let used = [used(0.8, 100, 450), used(1.0, 150, 450)];
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_not_asked_is_measured_by_the_second() {
+    fn reports_per_second_without_load() {
         let seen = readings(None, &[used(0.5, 1, 10)], None);
         let expect = "cpu-per-second 0.5000 s\nnetwork-per-second 20.0000 bytes\nmemory-p95 4194304.0000 bytes\n\
                       peak-memory 4194304.0000 bytes";
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn who_does_nothing_is_not_compared() {
+    fn idle_instance_is_not_compared() {
         assert_eq!(told(&readings(None, &[used(0.002, 100, 10)], None)), "cpu-per-second 0.0000 s");
         let bad = [Sent { due: Duration::ZERO, took: Duration::ZERO, fault: Some("refused".to_owned()) }];
         let answers = Answers::of(&bad, Duration::ZERO, Duration::from_secs(5));
