@@ -1,7 +1,6 @@
-//! What tests are made of, here and in the crates above: the feature `testing`.
+//! Test fixtures for this crate and its dependents, behind the `testing` feature.
 //!
-//! The plainest of each kind, with what Marathon takes where a definition is silent; a test changes what it is about.
-//! Numbers of its own a test says itself.
+//! Each is the simplest value of its kind, with Marathon's defaults. A test should set the values that it depends on.
 
 pub mod histories;
 
@@ -11,10 +10,10 @@ use crate::command::{Command, Entry, Principal};
 use crate::state::State;
 use model::{ClusterId, Moment, Timestamp};
 
-/// A cluster, `ClusterId(1)`, of so many such nodes.
+/// Returns cluster `ClusterId(1)` with `n` such nodes.
 ///
 /// # Panics
-/// Its log is not accepted.
+/// Panics if a command is rejected.
 pub fn cluster_of(n: u64) -> State {
     let found = Command::Found { cluster: ClusterId(1) };
     let register = (0..n).map(|it| Command::Register { node: node(it) });
@@ -22,7 +21,7 @@ pub fn cluster_of(n: u64) -> State {
     for (index, command) in (1..).zip(std::iter::once(found).chain(register)) {
         let (time, moment) = (Timestamp(index), Moment(index));
         let entry = Entry { index, time, moment, principal: Principal::Leader, command };
-        state.apply(entry).expect("it is accepted");
+        state.apply(entry).expect("the command is accepted");
     }
     state
 }

@@ -1,10 +1,10 @@
-//! Random days: answers come late and in any order, containers die, agents restart, connections break.
+//! Randomized tests: results arrive late and out of order, containers exit, agents restart and connections break.
 
 use super::*;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// A small generator, so that a number names a whole random day (D. Lehmer; modulus 2^64).
+/// A small linear congruential generator (modulus 2^64), so that a seed reproduces a run.
 struct Dice(u64);
 
 impl Dice {
@@ -14,25 +14,25 @@ impl Dice {
     }
 }
 
-/// A Docker engine that answers when it likes, and ends containers by itself.
+/// A simulated Docker daemon that responds in random order and whose containers exit at random.
 #[derive(Default)]
 struct World {
     containers: BTreeMap<InstanceId, Container>,
     orders: BTreeMap<InstanceId, Assignment>,
     asked: Vec<Output>,
     removed: Vec<InstanceId>,
-    /// What these left behind is kept, or may be given up.
+    /// Instances whose diagnostics are saved or may be dropped.
     kept: BTreeSet<InstanceId>,
-    /// So often it could not be kept whole.
+    /// Failed attempts to save diagnostics, per instance.
     partly: BTreeMap<InstanceId, u32>,
-    /// No scheduler answers.
+    /// Whether the agent is disconnected.
     is_alone: bool,
-    /// These were started again by their agent while none did.
+    /// Instances that the agent restarted while disconnected.
     again: BTreeSet<InstanceId>,
 }
 
 impl World {
-    /// Takes in what an agent asks for; `later` is what is done after all the rest.
+    /// Queues an agent's outputs. With `later`, they run after those already queued.
     fn take(&mut self, outputs: Vec<Output>, later: bool) {
         for output in &outputs {
             match output {
@@ -75,7 +75,7 @@ impl World {
                     (away, _) => {
                         if matches!(self.at(instance), Container::Absent | Container::Created) {
                             let is_first = !self.orders[&instance].started || self.again.contains(&instance);
-                            assert!(is_first, "started again, seed {seed}");
+                            assert!(is_first, "started twice, seed {seed}");
                             self.containers.insert(instance, running());
                         }
                         if away { Done::Unavailable { message: message() } } else { Done::Now(self.at(instance)) }
@@ -84,7 +84,7 @@ impl World {
                 Input::Done { instance, result: done }
             }
             Output::Stop { instance, .. } => {
-                assert!(self.orders[&instance].stop, "stopped without an order, seed {seed}");
+                assert!(self.orders[&instance].stop, "stopped without a stop assignment, seed {seed}");
                 if !away && self.at(instance) == running() {
                     self.containers.insert(instance, exited(143));
                 }
@@ -101,7 +101,7 @@ impl World {
                         Keeping::Safe(Arc::default())
                     }
                 };
-                // What cannot be had is given up in the end.
+                // The agent gives up after repeated failures.
                 if let Keeping::Partly { .. } = result {
                     let n = self.partly.entry(instance).or_default();
                     *n += 1;
@@ -113,8 +113,8 @@ impl World {
             }
             Output::Remove { instance } => {
                 let kept = self.kept.contains(&instance) || !matches!(self.at(instance), Container::Exited(_));
-                assert!(kept, "removed before what it left behind was kept, seed {seed}");
-                assert_ne!(self.at(instance), running(), "removed while it ran, seed {seed}");
+                assert!(kept, "removed before its diagnostics were saved, seed {seed}");
+                assert_ne!(self.at(instance), running(), "removed while running, seed {seed}");
                 if away {
                     return Some(Input::Done { instance, result: Done::Unavailable { message: message() } });
                 }
@@ -125,7 +125,7 @@ impl World {
                 for Observation { instance, seen, .. } in observations {
                     match seen {
                         Seen::Removed => {
-                            assert!(self.orders[&instance].stop, "reported removed without an order, seed {seed}");
+                            assert!(self.orders[&instance].stop, "reported as removed without a stop assignment, seed {seed}");
                             assert_eq!(self.at(instance), Container::Absent, "reported removed too early, seed {seed}");
                             self.removed.push(instance);
                         }
@@ -152,7 +152,7 @@ impl World {
     }
 }
 
-/// Answers come late and in any order, containers die, agents restart, connections break; then all is well again.
+/// Runs one seed: a phase with faults, then a calm phase in which the agent must converge.
 fn check_day(seed: u64) {
     let mut dice = Dice(seed);
     let mut world = World::default();
@@ -199,7 +199,7 @@ fn check_day(seed: u64) {
             }
             9 if !world.containers.is_empty() => {
                 let n = dice.roll(world.containers.len() as u64) as usize;
-                let instance = *world.containers.keys().nth(n).expect("there is one");
+                let instance = *world.containers.keys().nth(n).expect("a container exists");
                 if dice.roll(3) == 0 {
                     world.containers.remove(&instance);
                     Input::Hint { instance }
@@ -221,7 +221,7 @@ fn check_day(seed: u64) {
                 }
                 world.asked.clear();
                 if !unheard {
-                    // The shell is still there: what is under way is answered, somehow.
+                    // The agent did not restart, so its pending operations still complete.
                     world.take(agent.drain(), false);
                     continue;
                 }
@@ -231,7 +231,7 @@ fn check_day(seed: u64) {
                 Input::Assigned { generation, assignments, forget: vec![], destroy: vec![], complete: true }
             }
             11 if !world.is_alone => {
-                // Somebody answers again after a while.
+                // The agent reconnects later.
                 world.take(vec![Output::Reconnect { reason: String::new() }], false);
                 Input::Disconnected
             }
@@ -241,7 +241,7 @@ fn check_day(seed: u64) {
         world.take(agent.drain(), false);
     }
     let mut fair = Dice(1);
-    // What a lost shell was asked for is asked for again by the next one.
+    // A restarted agent repeats the operations that were lost.
     let mut agent = Agent::new(settings(true), agent.saved());
     agent.handle(Input::Connected { cluster: CLUSTER }, now);
     let assignments = world.orders.values().cloned().collect();
@@ -260,14 +260,14 @@ fn check_day(seed: u64) {
     }
     for (instance, order) in &world.orders {
         if order.stop {
-            assert_eq!(world.at(*instance), Container::Absent, "a stop that never ended, seed {seed}");
-            assert!(world.removed.contains(instance), "a removal that nobody heard of, seed {seed}");
+            assert_eq!(world.at(*instance), Container::Absent, "a stop never completed, seed {seed}");
+            assert!(world.removed.contains(instance), "a removal was never reported, seed {seed}");
         }
     }
 }
 
 #[test]
-fn every_random_day_ends_as_ordered_and_nothing_is_stopped_without_an_order() {
+fn converges_and_stops_only_when_assigned() {
     for seed in 0..300 {
         check_day(seed);
     }

@@ -1,4 +1,4 @@
-//! What instances leave behind is kept before their containers are removed.
+//! Diagnostics are saved before containers are removed.
 
 use super::*;
 use model::{Evidence, HealthAnswer, LogLine, Stream};
@@ -18,7 +18,7 @@ fn kept(desk: &mut Desk, result: Keeping) -> Vec<Output> {
     desk.give_alone(Input::Kept { instance: instance(1), result })
 }
 
-/// Lets time go by, and answers nothing.
+/// Advances the clock without completing any operation.
 fn pass(desk: &mut Desk, ms: u64) -> Vec<Output> {
     desk.now = desk.now.plus_ms(ms);
     desk.give_alone(Input::Tick)
@@ -36,7 +36,7 @@ fn failed() -> Seen {
     Seen::Ended(End { kind: EndKind::Failed, exit_code: Some(3), message: "exited with code 3".into() })
 }
 
-/// Instance 1 runs, and that is known.
+/// Returns an agent whose instance 1 is running and acknowledged.
 fn desk() -> Desk {
     let mut desk = Desk::new(false);
     desk.assign(vec![order(1)]);
@@ -52,20 +52,20 @@ fn with_evidence(report: Output) -> Output {
 }
 
 #[test]
-fn the_end_is_told_at_once_and_the_evidence_when_it_is_safe() {
+fn reports_exit_immediately_and_diagnostics_once_saved() {
     let mut desk = desk();
     assert_eq!(desk.give_alone(died()), [keep(None), report(2, 1, failed())]);
     assert_eq!(desk.acknowledge(), []);
-    assert_eq!(desk.assign(vec![stop(1)]), [], "its container stays until then");
+    assert_eq!(desk.assign(vec![stop(1)]), [], "the container stays until they are saved");
     assert_eq!(
         kept(&mut desk, Keeping::Safe(evidence())),
         [remove(), with_evidence(report(3, 1, failed()))],
-        "then it goes"
+        "then it is removed"
     );
 }
 
 #[test]
-fn who_is_stopped_leaves_evidence_too_with_the_last_answer_of_its_health_check() {
+fn stopped_instance_saves_diagnostics_with_last_check_response() {
     let mut desk = Desk::new(false);
     let mut spec = testing::app("/web", 1);
     let kind = HealthKind::Http { path: "/ok".into(), port: CheckPort::Index(0), tls: false, ignore_1xx: false };
@@ -98,7 +98,7 @@ fn who_is_stopped_leaves_evidence_too_with_the_last_answer_of_its_health_check()
 }
 
 #[test]
-fn what_cannot_be_had_is_asked_for_again_and_what_is_never_had_is_given_up() {
+fn retries_saving_diagnostics_and_eventually_gives_up() {
     let mut desk = desk();
     desk.give_alone(died());
     desk.acknowledge();
@@ -108,7 +108,7 @@ fn what_cannot_be_had_is_asked_for_again_and_what_is_never_had_is_given_up() {
         let outputs = kept(&mut desk, away);
         assert!(!outputs.contains(&remove()), "{outputs:?}");
         let outputs = pass(&mut desk, 30_000);
-        assert!(outputs.contains(&keep(None)), "an engine that is away says nothing: {outputs:?}");
+        assert!(outputs.contains(&keep(None)), "it keeps retrying while Docker is unavailable: {outputs:?}");
     }
     let partly = || Keeping::Partly { message: "the disk is full".into(), evidence: evidence() };
     for _ in 0..3 {
@@ -116,12 +116,12 @@ fn what_cannot_be_had_is_asked_for_again_and_what_is_never_had_is_given_up() {
         assert!(pass(&mut desk, 30_000).contains(&keep(None)));
     }
     let outputs = kept(&mut desk, partly());
-    assert!(outputs.contains(&remove()), "a full disk holds no place for ever: {outputs:?}");
-    assert!(outputs.contains(&with_evidence(report(3, 1, failed()))), "what there is is told: {outputs:?}");
+    assert!(outputs.contains(&remove()), "a full disk does not block removal forever: {outputs:?}");
+    assert!(outputs.contains(&with_evidence(report(3, 1, failed()))), "partial diagnostics are reported: {outputs:?}");
 }
 
 #[test]
-fn the_next_agent_knows_what_is_safe_and_keeps_what_is_not() {
+fn restarted_agent_saves_only_unsaved_diagnostics() {
     let mut before = desk();
     before.give_alone(died());
     let unsafe_yet = before.agent.saved();
@@ -140,7 +140,7 @@ fn the_next_agent_knows_what_is_safe_and_keeps_what_is_not() {
 }
 
 #[test]
-fn what_never_ran_left_nothing_behind() {
+fn unstarted_container_has_no_diagnostics() {
     let mut desk = Desk::new(false);
     desk.assign(vec![order(1)]);
     let refused = Done::Refused { message: "no such image".into(), container: Container::Created };

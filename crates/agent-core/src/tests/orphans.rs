@@ -1,11 +1,11 @@
-//! Containers that nobody speaks of: told, taken out of Consul, and ended on order only.
+//! Orphaned containers are reported and deregistered, but stopped only on request.
 
 use super::*;
 use model::catalog::{Gone, Writer};
 use model::{Footprint, Protocol, Stranger};
 use std::collections::BTreeSet;
 
-/// What is to be done, with what is told of strangers.
+/// Handles an input and returns all outputs, including orphan reports.
 fn take(desk: &mut Desk, input: Input) -> Vec<Output> {
     desk.agent.handle(input, desk.now);
     desk.agent.drain()
@@ -33,36 +33,36 @@ fn told(outputs: &[Output]) -> Option<Vec<(InstanceId, Option<u64>, bool)>> {
 }
 
 #[test]
-fn what_nobody_speaks_of_is_told_once_all_was_said_and_again_when_it_changes() {
+fn reports_orphans_after_full_assignments_and_on_change() {
     let mut desk = Desk::remembering(true, Saved::default());
     let other = Maker { agent: Some(7), ..maker() };
-    assert_eq!(told(&list(&mut desk, &[(8, maker()), (9, other.clone())])), None, "nobody is there to be told");
+    assert_eq!(told(&list(&mut desk, &[(8, maker()), (9, other.clone())])), None, "the agent is not connected");
     take(&mut desk, Input::Connected { cluster: CLUSTER });
-    assert_eq!(told(&desk.give(Input::Tick)), None, "what the cluster wants is not known yet");
+    assert_eq!(told(&desk.give(Input::Tick)), None, "the assignments are not known yet");
     let first = all(&mut desk, vec![]);
     let both = vec![(instance(8), Some(AGENT), true), (instance(9), Some(7), true)];
     assert_eq!(told(&first), Some(both.clone()));
-    assert_eq!(told(&list(&mut desk, &[(8, maker()), (9, other.clone())])), None, "it was told");
+    assert_eq!(told(&list(&mut desk, &[(8, maker()), (9, other.clone())])), None, "already reported");
     desk.now = desk.now.plus_ms(60_000);
     let again = list(&mut desk, &[(8, maker()), (9, other)]);
-    assert_eq!(told(&again), Some(both), "what the cluster knows of their makers may have changed");
+    assert_eq!(told(&again), Some(both), "repeated, since the cluster's view of their agents may have changed");
     assert_eq!(told(&list(&mut desk, &[(8, maker())])), Some(vec![(instance(8), Some(AGENT), true)]));
     assert_eq!(told(&list(&mut desk, &[])), Some(vec![]));
     desk.now = desk.now.plus_ms(60_000);
-    assert_eq!(told(&list(&mut desk, &[])), None, "at rest nothing is told");
+    assert_eq!(told(&list(&mut desk, &[])), None, "nothing is reported when idle");
     take(&mut desk, Input::Disconnected);
     take(&mut desk, Input::Connected { cluster: CLUSTER });
-    assert_eq!(told(&all(&mut desk, vec![])), Some(vec![]), "another leader may know of some");
+    assert_eq!(told(&all(&mut desk, vec![])), Some(vec![]), "a new leader may have stale orphans on record");
 }
 
 #[test]
-fn who_else_wrote_to_consul_is_asked_about_and_what_nobody_looks_after_is_given_up() {
+fn queries_other_consul_writers_and_removes_stale_entries() {
     let mut desk = Desk::new(true);
     desk.assign(vec![]);
     let asked = |outputs: &[Output]| outputs.iter().any(|it| matches!(it, Output::Writers { .. }));
     let writers = BTreeSet::from([Writer::Agent(7), Writer::Agent(8)]);
     assert!(asked(&take(&mut desk, Input::Written { writers: writers.clone() })));
-    assert!(!asked(&take(&mut desk, Input::Written { writers })), "it was asked");
+    assert!(!asked(&take(&mut desk, Input::Written { writers })), "already queried");
     let gone = Gone { as_of: 20, writers: BTreeSet::from([Writer::Agent(7)]) };
     let outputs = take(&mut desk, Input::Gone { gone: gone.clone() });
     let wishes = |outputs: &[Output]| -> Vec<Gone> {
@@ -71,16 +71,16 @@ fn who_else_wrote_to_consul_is_asked_about_and_what_nobody_looks_after_is_given_
     };
     assert_eq!(wishes(&outputs), [gone]);
     desk.now = desk.now.plus_ms(60_000);
-    assert!(asked(&take(&mut desk, Input::Tick)), "one of them may be forgotten meanwhile");
+    assert!(asked(&take(&mut desk, Input::Tick)), "one of them may have been removed since");
     let nobody = Gone { as_of: 30, writers: BTreeSet::new() };
     assert_eq!(wishes(&take(&mut desk, Input::Gone { gone: nobody.clone() })), [Gone::default()]);
     assert_eq!(wishes(&take(&mut desk, Input::Gone { gone: Gone { as_of: 31, ..nobody } })), []);
     take(&mut desk, Input::Disconnected);
-    assert!(asked(&take(&mut desk, Input::Connected { cluster: CLUSTER })), "another leader may know of them");
+    assert!(asked(&take(&mut desk, Input::Connected { cluster: CLUSTER })), "a new leader may know them");
 }
 
 #[test]
-fn what_was_assigned_once_and_is_not_any_more_is_an_orphan_too() {
+fn unassigned_instance_becomes_an_orphan() {
     let mut desk = Desk::new(true);
     desk.assign(vec![order(1)]);
     desk.done(1, Done::Now(running()));
@@ -88,30 +88,30 @@ fn what_was_assigned_once_and_is_not_any_more_is_an_orphan_too() {
     take(&mut desk, Input::Connected { cluster: CLUSTER });
     let outputs = all(&mut desk, vec![]);
     assert_eq!(told(&outputs), Some(vec![(instance(1), Some(AGENT), true)]));
-    let wish = published(&outputs).expect("a wish");
-    assert!(wish.services.is_empty() && wish.keep.is_empty(), "it is not found any more: {wish:?}");
-    assert!(!outputs.iter().any(|it| matches!(it, Output::Stop { .. } | Output::Remove { .. })), "and goes on");
-    // The order that ends it is the only one that does.
+    let wish = published(&outputs).expect("a Consul update");
+    assert!(wish.services.is_empty() && wish.keep.is_empty(), "it is deregistered: {wish:?}");
+    assert!(!outputs.iter().any(|it| matches!(it, Output::Stop { .. } | Output::Remove { .. })), "it keeps running");
+    // Only an explicit stop ends it.
     let mut stopping = desk.assign(vec![stop(1)]);
     stopping.extend(desk.pass(2_000));
     assert!(stopping.contains(&Output::Stop { instance: instance(1), grace_ms: 3_000 }), "{stopping:?}");
 }
 
 #[test]
-fn a_stranger_stays_in_consul_only_until_the_cluster_has_spoken() {
+fn orphan_stays_in_consul_until_assignments_arrive() {
     let mut desk = Desk::remembering(true, Saved { cluster: Some(CLUSTER), ..Saved::default() });
-    let unspoken = published(&list(&mut desk, &[(9, maker())])).expect("a wish");
-    assert!(unspoken.keep.contains(&instance(9)), "an agent that has forgotten all leaves entries as they are");
+    let unspoken = published(&list(&mut desk, &[(9, maker())])).expect("a Consul update");
+    assert!(unspoken.keep.contains(&instance(9)), "an agent without saved state leaves entries unchanged");
     take(&mut desk, Input::Connected { cluster: CLUSTER });
-    let spoken = published(&all(&mut desk, vec![])).expect("another wish");
+    let spoken = published(&all(&mut desk, vec![])).expect("another Consul update");
     assert!(spoken.keep.is_empty() && spoken.services.is_empty());
     take(&mut desk, Input::Disconnected);
     let later = list(&mut desk, &[(9, maker()), (8, maker())]);
-    assert!(published(&later).is_none_or(|it| it.keep.is_empty()), "what was said holds");
+    assert!(published(&later).is_none_or(|it| it.keep.is_empty()), "the last assignments still apply");
 }
 
 #[test]
-fn a_stranger_is_what_its_labels_say() {
+fn orphan_is_described_by_its_labels() {
     let mut desk = Desk::new(true);
     let footprint = Some(Footprint { ports: vec![(80, Protocol::Tcp)], ..Footprint::default() });
     let other = Maker { app: "/pay/api".into(), node: "before".into(), agent: None, footprint: footprint.clone() };

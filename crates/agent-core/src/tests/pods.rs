@@ -1,4 +1,4 @@
-//! A pod is one to the agent: it ends and goes as a whole.
+//! The agent stops and removes a pod as a unit.
 
 use super::*;
 
@@ -7,7 +7,7 @@ fn broken(code: i64, rest: bool) -> Container {
 }
 
 #[test]
-fn when_one_container_ends_the_others_are_stopped_and_the_first_end_is_told() {
+fn one_exit_stops_the_pod_and_is_reported() {
     let mut desk = Desk::new(false);
     desk.assign(vec![order(1)]);
     desk.done(1, Done::Now(running()));
@@ -19,15 +19,15 @@ fn when_one_container_ends_the_others_are_stopped_and_the_first_end_is_told() {
     desk.acknowledge();
     let refused = Done::Refused { message: "did not receive an exit event".into(), container: broken(3, true) };
     assert_eq!(desk.done(1, refused), []);
-    assert_eq!(desk.pass(500), [stop_rest], "until all have ended");
+    assert_eq!(desk.pass(500), [stop_rest], "retried until all have exited");
     assert_eq!(desk.done(1, Done::Now(broken(3, false))), []);
-    assert_eq!(desk.pass(60_000), [], "what ended stays until its removal is ordered, and its end is not told anew");
+    assert_eq!(desk.pass(60_000), [], "it stays until removal is requested, and is not reported again");
     assert_eq!(desk.assign(vec![stop(1)]), [Output::Remove { instance: instance(1) }]);
     assert_eq!(desk.done(1, Done::Now(Container::Absent)), [report(3, 1, Seen::Removed)]);
 }
 
 #[test]
-fn a_half_made_pod_is_finished_by_the_next_agent() {
+fn restarted_agent_completes_half_created_pod() {
     let mut desk = Desk::new(false);
     desk.assign(vec![order(1)]);
     let mut desk = Desk::remembering(false, desk.agent.saved());
@@ -37,12 +37,12 @@ fn a_half_made_pod_is_finished_by_the_next_agent() {
 }
 
 #[test]
-fn a_pod_that_ran_and_lacks_a_container_is_looked_at_and_then_removed_whole() {
+fn pod_missing_a_container_is_inspected_and_removed() {
     let mut desk = Desk::new(false);
     desk.assign(vec![order(1)]);
     desk.done(1, Done::Now(running()));
     desk.acknowledge();
-    assert!(is_inspect(&desk.list(&[(1, Listing::Created)]), 1), "a list alone is not believed");
+    assert!(is_inspect(&desk.list(&[(1, Listing::Created)]), 1), "a listing alone is not trusted");
     assert_eq!(desk.look(1, Container::Created), [Output::Remove { instance: instance(1) }]);
     let vanished = ended(EndKind::Vanished, None, "its container is gone, and Ekiden did not remove it");
     assert_eq!(desk.done(1, Done::Now(Container::Absent)), [report(2, 1, vanished)]);

@@ -1,4 +1,4 @@
-//! Volumes are destroyed on order only, and reported until that is known.
+//! Volumes are destroyed only on request, and that is reported until acknowledged.
 
 use super::*;
 
@@ -27,10 +27,10 @@ impl Desk {
 }
 
 #[test]
-fn a_destruction_is_done_once_and_reported_until_it_is_in_the_log() {
+fn destroys_once_and_reports_until_acknowledged() {
     let mut desk = Desk::new(false);
     assert_eq!(desk.doom(false), [destroy()]);
-    assert_eq!(desk.doom(false), [], "it is being done");
+    assert_eq!(desk.doom(false), [], "already in progress");
     assert_eq!(desk.give(destroyed(Err("the disk is read-only".into()))), []);
     assert_eq!(desk.pass(500), [destroy()]);
     assert_eq!(desk.give(destroyed(Ok(()))), [told(1)]);
@@ -41,11 +41,11 @@ fn a_destruction_is_done_once_and_reported_until_it_is_in_the_log() {
     );
     assert_eq!(desk.acknowledge(), []);
     assert_eq!(desk.pass(60_000), []);
-    assert_eq!(desk.doom(true), [destroy()], "a scheduler that does not know yet is told again");
+    assert_eq!(desk.doom(true), [destroy()], "a repeated request is handled again");
 }
 
 #[test]
-fn what_a_container_still_has_is_not_destroyed() {
+fn does_not_destroy_volumes_in_use() {
     let mut desk = Desk::new(false);
     let resident = Assignment { reservation: Some(reservation()), ..order(1) };
     desk.assign(vec![resident.clone()]);
@@ -56,12 +56,12 @@ fn what_a_container_still_has_is_not_destroyed() {
     desk.assign(vec![Assignment { stop: true, spec: None, ..resident.clone() }]);
     desk.done(1, Done::Now(exited(143)));
     desk.acknowledge();
-    assert_eq!(desk.pass(60_000), [], "an ended container has it still");
+    assert_eq!(desk.pass(60_000), [], "an exited container still mounts them");
     desk.done(1, Done::Now(Container::Absent));
     desk.acknowledge();
     assert_eq!(desk.pass(60_000), [destroy()]);
     let next = Assignment { instance: instance(2), ..resident };
-    assert_eq!(desk.assign(vec![next.clone()]), [], "nobody begins on volumes that are going");
+    assert_eq!(desk.assign(vec![next.clone()]), [], "nothing starts on volumes that are being destroyed");
     let outputs = desk.give(destroyed(Ok(())));
     assert!(outputs.contains(&told(4)), "{outputs:?}");
     assert!(desk.pass(1).contains(&Output::Start { assignment: next }));
@@ -76,26 +76,26 @@ fn an_older_control_plane_destroys_nothing() {
     assert!(matches!(desk.give(old)[..], [Output::Reconnect { .. }]));
     let mut desk = Desk::remembering(false, Saved::default());
     desk.give(Input::Connected { cluster: CLUSTER });
-    assert_eq!(desk.doom(true), [], "before the first list nothing is known of containers");
+    assert_eq!(desk.doom(true), [], "containers are unknown before the first listing");
     assert!(desk.agent.wake_at().is_none_or(|it| it > desk.now));
     assert_eq!(desk.list(&[]), [Output::Destroy { reservation: reservation() }]);
 }
 
 #[test]
-fn two_never_write_to_the_same_volumes() {
+fn two_instances_never_share_volumes() {
     let mut desk = Desk::new(false);
     let resident = |n: u32| Assignment { reservation: Some(reservation()), ..order(n) };
     desk.assign(vec![resident(1)]);
     desk.done(1, Done::Now(running()));
     desk.acknowledge();
-    // The cluster was restored, and knows nothing of the first.
+    // The cluster was restored and does not know the first instance.
     let said = desk.assign_all(vec![resident(2)]);
     assert!(!said.iter().any(|it| matches!(it, Output::Start { .. })), "{said:?}");
     let told = format!("{said:?}");
     assert!(told.contains("waiting for the end of") && told.contains(&instance(1).to_string()), "{told}");
     desk.acknowledge();
     assert_eq!(desk.pass(60_000), []);
-    // The order that removes an orphan does not name its volumes; they are its own until it has ended.
+    // An orphan's stop assignment does not name its volumes, but it holds them until it exits.
     let removal = Assignment { reservation: None, ..stop(1) };
     assert_eq!(desk.assign(vec![removal]), [Output::Stop { instance: instance(1), grace_ms: 3_000 }]);
     assert_eq!(desk.pass(2_000), []);

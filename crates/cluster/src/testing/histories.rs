@@ -1,4 +1,4 @@
-//! Random histories of a small cluster: whatever users, agents and nodes may do, in any order.
+//! Generates random command sequences for a small cluster.
 
 use crate::{
     AppId, AppSpec, CheckPort, CheckResult, Command, Constraint, CordonTerms, DeploymentId, End, EndKind, Expect, Goal,
@@ -9,24 +9,24 @@ use crate::{
 use model::protocol::{Observation, Seen};
 use std::collections::BTreeMap;
 
-/// A small generator, so that a number names a whole history (D. Lehmer; modulus 2^64).
+/// A small linear congruential generator (modulus 2^64), so that a seed reproduces a history.
 #[derive(Clone, Copy, Debug)]
 pub struct Dice(pub u64);
 
 impl Dice {
-    /// A number below `n`, which must not be 0.
+    /// Returns a number below `n`, which must not be 0.
     pub fn roll(&mut self, n: usize) -> usize {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) as usize % n
     }
 
-    /// One of these, if there are any.
+    /// Returns a random element, if there is one.
     pub fn pick<'a, T>(&mut self, of: &'a [T]) -> Option<&'a T> {
         (!of.is_empty()).then(|| &of[self.roll(of.len())])
     }
 }
 
-/// What happens next.
+/// Returns the next random command.
 pub fn next(state: &State, dice: &mut Dice) -> Command {
     match dice.roll(40) {
         0..=5 => put(state, dice),
@@ -71,7 +71,7 @@ fn node_name(dice: &mut Dice) -> NodeId {
     NodeId::new(["n0", "n1", "n2", "n3", "n4", "n5", "other"][dice.roll(7)])
 }
 
-/// A node, mostly as it was, or with another rack or another name.
+/// Returns a node description, occasionally with a different rack or name.
 fn node(dice: &mut Dice) -> NodeDescription {
     let agent = dice.roll(6);
     let moved = dice.roll(8) == 0;
@@ -89,7 +89,7 @@ fn node(dice: &mut Dice) -> NodeDescription {
     }
 }
 
-/// An app, new or with something changed.
+/// Returns a command that creates or changes an app.
 fn put(state: &State, dice: &mut Dice) -> Command {
     let id = name(dice);
     let there = state.live_app(&id).map(|it| it.current.spec.clone());
@@ -163,7 +163,7 @@ fn readiness_check() -> ReadinessCheck {
     }
 }
 
-/// An app of three small instances.
+/// Returns an app with three small instances.
 pub fn fresh(id: &AppId) -> AppSpec {
     let mut spec = testing::app(id.as_str(), 1);
     spec.instances = 3;
@@ -180,7 +180,7 @@ fn kill(state: &State, dice: &mut Dice) -> Command {
     Command::Kill { instances, scale: dice.roll(2) == 0, force: true, wipe: false }
 }
 
-/// An agent reports what may be so, mostly what is wanted.
+/// Returns a plausible agent report, usually of the desired state.
 fn report(state: &State, dice: &mut Dice) -> Command {
     let all: Vec<_> = state.instances().collect();
     let Some(one) = dice.pick(&all) else { return put(state, dice) };

@@ -1,4 +1,4 @@
-//! What the owner of a token may do, and what there is for him.
+//! Authorization: what a token may change and see.
 
 use crate::support::{Cluster, app, id};
 use cluster::*;
@@ -9,7 +9,7 @@ fn terms(name: &str, role: Role, scope: &str) -> TokenTerms {
     TokenTerms { name: name.to_owned(), sum, role, scope, for_ms: None, replaces: false, of_login: false }
 }
 
-/// A cluster with two teams' apps, whose users are told apart: each may do one thing.
+/// Returns a cluster with two teams' apps and tokens of several roles and scopes.
 fn cluster() -> Cluster {
     let mut cluster = Cluster::with_nodes(3);
     for app in [app("/pay/api", 2), app("/pay/web", 1), app("/payroll/api", 1)] {
@@ -35,7 +35,7 @@ fn user(name: &str) -> Principal {
 }
 
 #[test]
-fn a_token_allows_what_its_role_does_with_what_is_in_its_scope() {
+fn token_allows_its_role_within_its_scope() {
     let mut cluster = cluster();
     let instance = cluster.wanted("/pay/web")[0];
     let scaled = |app: &str| Command::ScaleApps {
@@ -75,7 +75,7 @@ fn a_token_allows_what_its_role_does_with_what_is_in_its_scope() {
             "root ci web ops lead",
         ),
         ("enter /pay/web", Command::Enter { instance, command: "sh".to_owned() }, "root ops lead"),
-        ("forget a node", Command::RemoveNode { node: NodeId::new("n1") }, "root ops"),
+        ("remove a node", Command::RemoveNode { node: NodeId::new("n1") }, "root ops"),
         ("a token of /pay", Command::AddToken { terms: terms("new", Role::Admin, "/pay") }, "root lead"),
         ("a token of /", Command::AddToken { terms: terms("new", Role::Viewer, "/") }, "root"),
         ("revoke ci", Command::RevokeToken { name: "ci".to_owned() }, "root lead"),
@@ -97,12 +97,12 @@ fn a_token_allows_what_its_role_does_with_what_is_in_its_scope() {
         });
         assert_eq!(allowed.collect::<Vec<_>>().join(" "), expect, "{what}");
     }
-    // The control plane itself asks nobody.
+    // The control plane itself needs no token.
     cluster.ask(scaled("/payroll/api")).unwrap();
 }
 
 #[test]
-fn a_token_that_was_revoked_or_is_over_changes_nothing_more() {
+fn revoked_or_expired_token_is_rejected() {
     let mut cluster = cluster();
     let restart = || Command::RestartApp { app: id("/pay/api"), force: true };
     let ask = |cluster: &mut Cluster, name: &str| {
@@ -118,12 +118,12 @@ fn a_token_that_was_revoked_or_is_over_changes_nothing_more() {
     ask(&mut cluster, "short").unwrap();
     cluster.wait(1_000);
     assert_eq!(ask(&mut cluster, "short").unwrap_err(), Rejected::NoToken);
-    // Its name is free again.
+    // Its name can be reused.
     cluster.ask(Command::AddToken { terms: short }).unwrap();
 }
 
 #[test]
-fn there_is_always_somebody_who_can_make_tokens() {
+fn last_admin_token_cannot_be_removed() {
     let mut cluster = Cluster::with_nodes(1);
     let add = |terms: TokenTerms| Command::AddToken { terms };
     for first in [
@@ -142,11 +142,11 @@ fn there_is_always_somebody_who_can_make_tokens() {
     assert_eq!(cluster.ask(taken).unwrap_err(), Rejected::NameHasToken { name: "root".to_owned() });
     cluster.ask(add(lesser)).unwrap();
     assert_eq!(cluster.state.tokens().count(), 2);
-    assert!(cluster.state.token(terms("root", Role::Admin, "/").sum).is_none(), "the old one is good for nothing");
+    assert!(cluster.state.token(terms("root", Role::Admin, "/").sum).is_none(), "the replaced token is invalid");
 }
 
 #[test]
-fn what_may_not_be_seen_is_not_there() {
+fn scoped_view_hides_other_groups() {
     let mut cluster = cluster();
     let apps = vec![(app("/pay/api", 3), Expect::Any), (app("/payroll/api", 3), Expect::Any)];
     cluster.ask(Command::PutApps { apps, force: false }).unwrap();
@@ -165,14 +165,14 @@ fn what_may_not_be_seen_is_not_there() {
         &printed[printed.find("payroll").unwrap_or(0).saturating_sub(300)..][..400]
     );
 
-    // One app alone is a scope too.
+    // A single app can be a scope too.
     let one = cluster.state.within(&PathId::parse("/pay/web").unwrap());
     assert_eq!(one.apps().map(|it| it.id.to_string()).collect::<Vec<_>>(), ["/pay/web"]);
     assert_eq!(cluster.state.within(&PathId::root()), cluster.state);
 }
 
 #[test]
-fn who_logs_in_has_a_token_for_each_place_and_ends_them_himself() {
+fn each_login_has_its_own_session_and_can_log_out() {
     let mut cluster = cluster();
     let login = |n: u64| TokenTerms {
         sum: Sum(99, n),
@@ -191,15 +191,15 @@ fn who_logs_in_has_a_token_for_each_place_and_ends_them_himself() {
         cluster.ask(Command::AddToken { terms: login(n) }).unwrap();
         cluster.wait(1_000);
     }
-    assert_eq!(own(&cluster), (2..12).collect::<Vec<_>>(), "the oldest have made room");
+    assert_eq!(own(&cluster), (2..12).collect::<Vec<_>>(), "the oldest sessions were evicted");
 
     log_out(&mut cluster, 5, false).unwrap();
     assert_eq!(own(&cluster), [2, 3, 4, 6, 7, 8, 9, 10, 11]);
-    assert_eq!(log_out(&mut cluster, 5, true).unwrap_err(), Rejected::NoToken, "it was good for one place");
+    assert_eq!(log_out(&mut cluster, 5, true).unwrap_err(), Rejected::NoToken, "that session is already logged out");
     log_out(&mut cluster, 6, true).unwrap();
     assert_eq!(own(&cluster), [0; 0]);
 
-    // An admin ends all of somebody's at once, as he ends a token; and those that are over go with the next one.
+    // Revoking a name ends all its sessions. Expired sessions are pruned at the next login.
     for n in 20..22 {
         cluster.ask(Command::AddToken { terms: login(n) }).unwrap();
     }
@@ -212,7 +212,7 @@ fn who_logs_in_has_a_token_for_each_place_and_ends_them_himself() {
 }
 
 #[test]
-fn who_logs_in_is_not_taken_for_the_owner_of_a_token() {
+fn login_cannot_take_a_token_name() {
     let mut cluster = cluster();
     let login = |name: &str| TokenTerms { sum: Sum(99, 1), of_login: true, ..terms(name, Role::Viewer, "/") };
     let taken = |name: &str| Rejected::NameHasToken { name: name.to_owned() };
@@ -223,6 +223,6 @@ fn who_logs_in_is_not_taken_for_the_owner_of_a_token() {
     cluster.ask(Command::AddToken { terms: TokenTerms { replaces: true, ..made } }).unwrap();
     assert!(cluster.state.token(Sum(99, 1)).is_none());
 
-    // Who has a token that was made for him keeps it.
+    // Logging out does not revoke a regular token.
     assert_eq!(cluster.apply_as(user("ci"), Command::LogOut { everywhere: true }).unwrap_err(), Rejected::Nothing);
 }

@@ -1,4 +1,4 @@
-//! Members compare their states, and who is alone with his is found.
+//! Servers compare state checksums to detect one that has diverged.
 
 use crate::support::{Cluster, app};
 use cluster::state::level;
@@ -22,17 +22,17 @@ fn tell(cluster: &mut Cluster, member: u64, sum: u64) -> Result<Applied, Rejecte
 }
 
 #[test]
-fn who_has_another_state_than_most_is_found_and_nobody_else() {
+fn detects_only_the_diverged_server() {
     let mut cluster = of_three();
     cluster.ask(Command::Compare {}).unwrap();
     let strayed = |it: &Cluster| (1..=3).filter(|id| it.state.has_strayed(*id)).collect::<Vec<_>>();
     tell(&mut cluster, 1, 7).unwrap();
     tell(&mut cluster, 2, 8).unwrap();
-    assert_eq!(strayed(&cluster), [0; 0], "one against one says nothing");
-    assert_eq!(tell(&mut cluster, 2, 7).unwrap_err(), Rejected::Nothing, "what was said stands");
+    assert_eq!(strayed(&cluster), [0; 0], "a tie is inconclusive");
+    assert_eq!(tell(&mut cluster, 2, 7).unwrap_err(), Rejected::Nothing, "a reported checksum cannot be changed");
     tell(&mut cluster, 3, 7).unwrap();
     assert_eq!(strayed(&cluster), [2]);
-    // Its program writes the same state otherwise.
+    // Another format version encodes the same state differently.
     cluster.ask(Command::Announce { member: 2, level: level::LEVEL + 1 }).unwrap();
     assert_eq!(strayed(&cluster), [0; 0]);
     cluster.ask(Command::Compare {}).unwrap();
@@ -41,7 +41,7 @@ fn who_has_another_state_than_most_is_found_and_nobody_else() {
 }
 
 #[test]
-fn what_does_not_change_is_not_compared_again() {
+fn unchanged_state_is_not_compared_again() {
     let mut cluster = of_three();
     for n in 0..100 {
         cluster.put(app(&format!("/a{n}"), 0)).unwrap();
@@ -49,7 +49,7 @@ fn what_does_not_change_is_not_compared_again() {
     let now = cluster.state.moment();
     assert!(cluster.state.is_to_be_compared(now));
     cluster.ask(Command::Compare {}).unwrap();
-    assert!(!cluster.state.is_to_be_compared(now.plus_ms(600_000)), "nothing has happened since");
+    assert!(!cluster.state.is_to_be_compared(now.plus_ms(600_000)), "nothing has changed");
     for n in 0..100 {
         cluster.put(app(&format!("/b{n}"), 0)).unwrap();
     }

@@ -1,4 +1,4 @@
-//! Environments: copies beside their originals, who finds whom, and that nothing is left.
+//! Environments: copies of a base, service address resolution, and cleanup.
 
 use crate::support::{Cluster, app, id, image};
 use cluster::copies::{CopyWish, ReleaseMode, copies};
@@ -14,7 +14,7 @@ fn path(text: &str) -> PathId {
     PathId::parse(text).unwrap()
 }
 
-/// An app with a fixed port, and variables.
+/// Returns an app with a fixed port and environment variables.
 fn fixed(name: &str, port: u16, env: &[(&str, &str)]) -> AppSpec {
     let mut spec = app(name, 1);
     spec.run.ports[0].host_port = WantedHostPort::Fixed(port);
@@ -22,7 +22,7 @@ fn fixed(name: &str, port: u16, env: &[(&str, &str)]) -> AppSpec {
     spec
 }
 
-/// `/staging` with an `api` that calls a `worker`, which calls the `api`.
+/// Returns a cluster whose `/staging` has an `api` and a `worker` that call each other.
 fn staging() -> Cluster {
     let mut cluster = Cluster::with_nodes(2);
     cluster.ask(Command::Raise { level: LEVEL }).unwrap();
@@ -54,15 +54,15 @@ fn put(cluster: &mut Cluster, to: &str, apps: Vec<AppSpec>) -> Result<Applied, R
     applied
 }
 
-/// What a variable is in the container of an app's instance.
+/// Returns the value of a variable in an app's first instance.
 fn told(cluster: &Cluster, app: &str, name: &str) -> String {
     let instance = cluster.state.instance(cluster.wanted(app)[0]).unwrap();
     let run = &cluster.state.assignment(instance).spec.unwrap().run;
-    assert!(run.addresses.is_empty(), "agents of earlier versions know no such field");
+    assert!(run.addresses.is_empty(), "older agents do not know this field");
     run.env[name].clone()
 }
 
-/// All that the cluster knows, but for what only counts, and what is remembered of deployments.
+/// Returns the state without counters and deployment history.
 fn whole(cluster: &Cluster) -> Value {
     let mut state = serde_json::to_value(&cluster.state).unwrap();
     let counters = ["index", "time", "moment", "newest_version", "next_service_port", "deployments"];
@@ -70,7 +70,7 @@ fn whole(cluster: &Cluster) -> Value {
     state
 }
 
-/// Agents destroy what they are told to.
+/// Confirms all pending volume deletions, as agents would.
 fn destroy(cluster: &mut Cluster) {
     for node in cluster.state.nodes().cloned().collect::<Vec<_>>() {
         let destroyed: Vec<_> = cluster.state.doomed_on(&node).collect();
@@ -82,7 +82,7 @@ fn destroy(cluster: &mut Cluster) {
 }
 
 #[test]
-fn each_app_reaches_that_of_its_environment_or_the_base_s() {
+fn service_names_resolve_in_environment_then_base() {
     let mut cluster = staging();
     let before = whole(&cluster);
     assert_eq!(told(&cluster, "/staging/pay/api", "WORKER"), "http://worker-pay-staging.service.consul:9002/run");
@@ -93,7 +93,7 @@ fn each_app_reaches_that_of_its_environment_or_the_base_s() {
     assert_eq!(told(&cluster, "/previews/pr-1/pay/api", "WORKER"), "http://worker-pay-staging.service.consul:9002/run");
     assert_eq!(told(&cluster, "/previews/pr-2/pay/worker", "API"), "api-pay-staging.service.consul");
 
-    // A worker of its own comes: who means it is deployed anew, with its image, in the same deployment.
+    // Adding a worker redeploys the apps that refer to it, with their own images, in the same deployment.
     let swapped = up(&mut cluster, "/previews/pr-1", &[("pay/worker", "worker:pr-1")]).unwrap();
     let changed = &cluster.state.deployment(swapped.deployment.unwrap()).unwrap().changes;
     assert_eq!(
@@ -101,7 +101,7 @@ fn each_app_reaches_that_of_its_environment_or_the_base_s() {
         ["/previews/pr-1/pay/api", "/previews/pr-1/pay/worker"]
     );
     let port = |app: &str| cluster.app(app).current.spec.run.ports[0].host_port;
-    let WantedHostPort::Fixed(number) = port("/previews/pr-1/pay/worker") else { panic!("it has a fixed port") };
+    let WantedHostPort::Fixed(number) = port("/previews/pr-1/pay/worker") else { panic!("expected a fixed port") };
     assert_eq!(
         told(&cluster, "/previews/pr-1/pay/api", "WORKER"),
         format!("http://worker-pay-pr-1-previews.service.consul:{number}/run")
@@ -110,26 +110,26 @@ fn each_app_reaches_that_of_its_environment_or_the_base_s() {
     assert_eq!(cluster.app("/previews/pr-1/pay/api").current.spec.run.image, "api:pr-1");
     assert_ne!(port("/previews/pr-1/pay/api"), port("/previews/pr-1/pay/worker"));
 
-    // The same once more changes nothing.
+    // Repeating it changes nothing.
     let version = cluster.app("/previews/pr-1/pay/worker").current.version;
     up(&mut cluster, "/previews/pr-1", &[("pay/worker", "worker:pr-1")]).unwrap();
     assert_eq!(cluster.app("/previews/pr-1/pay/worker").current.version, version);
 
-    // It goes again: the base's stands in for it.
+    // After its removal, the base's worker is used again.
     cluster.ask(Command::RemoveApp { app: id("/previews/pr-1/pay/worker"), force: false }).unwrap();
     cluster.settle();
     assert_eq!(told(&cluster, "/previews/pr-1/pay/api", "WORKER"), "http://worker-pay-staging.service.consul:9002/run");
 
     for it in ["/previews/pr-1", "/previews/pr-2"] {
         cluster.ask_as("ada", Command::EndEnvironment { path: path(it) }).unwrap();
-        assert!(cluster.state.environment(&path(it)).is_some(), "its containers are still there");
+        assert!(cluster.state.environment(&path(it)).is_some(), "its containers are still running");
         cluster.settle();
     }
     assert_eq!(whole(&cluster), before);
 }
 
 #[test]
-fn nothing_is_left_of_an_environment_whose_time_is_over() {
+fn expired_environment_leaves_nothing_behind() {
     let mut cluster = staging();
     let before = whole(&cluster);
     let mut db = fixed("/previews/pr-1/db", 9003, &[]);
@@ -151,14 +151,14 @@ fn nothing_is_left_of_an_environment_whose_time_is_over() {
     let refused = cluster.ask_as("bob", Command::EndEnvironment { path: path("/previews/pr-1") }).unwrap_err();
     assert!(matches!(refused, Rejected::Guarded(_)), "{refused}");
 
-    // It goes on for another hour, and then it goes, whatever is locked there.
+    // It is extended by an hour and then removed, despite its locks.
     cluster.wait(HOUR_MS / 2);
     put(&mut cluster, "/previews/pr-1", Vec::new()).unwrap();
     cluster.wait(HOUR_MS * 3 / 4);
     assert_eq!(cluster.picture("/previews/pr-1/db"), "1 new healthy");
     cluster.wait(HOUR_MS / 2);
     assert_eq!(cluster.picture("/previews/pr-1/db"), "1 new stopping");
-    // Somebody holds on to it: that helps for a moment.
+    // Cancelling the removal only delays it.
     let deployment = cluster.state.active_deployments().next().unwrap().id;
     cluster.ask(Command::Cancel { deployment }).unwrap();
     cluster.wait(2_000);
@@ -171,7 +171,7 @@ fn nothing_is_left_of_an_environment_whose_time_is_over() {
 }
 
 #[test]
-fn what_nobody_changes_goes_to_sleep_and_wakes_as_it_was() {
+fn idle_environment_suspends_and_resumes() {
     let mut cluster = staging();
     let mut db = fixed("/previews/pr-1/db", 9003, &[]);
     db.instances = 2;
@@ -189,7 +189,7 @@ fn what_nobody_changes_goes_to_sleep_and_wakes_as_it_was() {
     let terms = EnvironmentTerms { sleep_after_ms: Some(8 * HOUR_MS), for_ms, ..EnvironmentTerms::default() };
     assert_eq!(say(&mut cluster, terms), Ok(false));
 
-    // Every change puts it off, and so does a lock.
+    // Each change postpones suspension, and so does a lock.
     cluster.wait(7 * HOUR_MS);
     cluster.ask(Command::RestartApp { app: id("/previews/pr-1/api"), force: false }).unwrap();
     cluster.settle();
@@ -202,7 +202,7 @@ fn what_nobody_changes_goes_to_sleep_and_wakes_as_it_was() {
     cluster.settle();
     assert_eq!((run(&cluster), sleeps(&cluster)), ([0, 0], true));
 
-    // One that is brought anew wakes; the rest sleep, until that does again.
+    // A redeployed app resumes alone, and is suspended again when idle.
     cluster.put(image(fixed("/previews/pr-1/api", 9004, &[]), "api:2")).unwrap();
     cluster.settle();
     assert_eq!((run(&cluster), sleeps(&cluster)), ([0, 1], false));
@@ -211,13 +211,13 @@ fn what_nobody_changes_goes_to_sleep_and_wakes_as_it_was() {
     assert_eq!((run(&cluster), sleeps(&cluster)), ([0, 0], true));
 
     let rest = |asleep| EnvironmentTerms { asleep: Some(asleep), ..EnvironmentTerms::default() };
-    assert_eq!(say(&mut cluster, rest(true)), Ok(false), "it sleeps already");
+    assert_eq!(say(&mut cluster, rest(true)), Ok(false), "already suspended");
     assert_eq!((say(&mut cluster, rest(false)), run(&cluster), sleeps(&cluster)), (Ok(true), [2, 1], false));
-    assert_eq!(say(&mut cluster, rest(false)), Ok(false), "it is awake already");
+    assert_eq!(say(&mut cluster, rest(false)), Ok(false), "already running");
     assert_eq!((say(&mut cluster, rest(true)), run(&cluster)), (Ok(true), [0, 0]));
     assert!(cluster.state.environment(&at).unwrap().rest.due.is_none());
 
-    // Who wants an app while it goes to sleep need not wait for that; who wakes it is waited for.
+    // A deploy can interrupt a suspension, but must wait for a deployment that resumes the app.
     say(&mut cluster, rest(false)).unwrap();
     let order = Box::new(Order { apps: vec![], force: false, once: None, terms: Terms::default() });
     cluster.ask_as("ada", Command::PutEnvironment { path: at.clone(), terms: rest(true), order }).unwrap();
@@ -233,7 +233,7 @@ fn what_nobody_changes_goes_to_sleep_and_wakes_as_it_was() {
 }
 
 #[test]
-fn the_end_of_an_environment_is_announced_once_an_hour_before() {
+fn expiry_is_announced_once_an_hour_before() {
     let mut cluster = staging();
     let at = path("/previews/pr-1");
     let say = |cluster: &mut Cluster, hours: u64| {
@@ -254,18 +254,18 @@ fn the_end_of_an_environment_is_announced_once_an_hour_before() {
     cluster.now += HOUR_MS;
     assert_eq!(announced(&mut cluster), 0, "it was extended");
     cluster.wait(HOUR_MS);
-    assert!(cluster.state.environment(&at).unwrap().notice.is_none(), "the leader thinks of it");
+    assert!(cluster.state.environment(&at).unwrap().notice.is_none(), "the leader announces it automatically");
     cluster.wait(HOUR_MS);
     cluster.settle();
     assert!(cluster.state.environment(&at).is_none());
 }
 
 #[test]
-fn who_says_all_of_a_group_does_not_mean_environments_in_it() {
+fn group_updates_and_restores_skip_environments() {
     let mut cluster = staging();
     let version = cluster.state.tree_versions().next_back().unwrap();
     up(&mut cluster, "/previews/pr-1", &[("pay/api", "api:pr-1")]).unwrap();
-    assert_eq!(cluster.state.tree_versions().next_back(), Some(version), "it pushes nobody out of the tree's history");
+    assert_eq!(cluster.state.tree_versions().next_back(), Some(version), "it adds no version to the group tree's history");
     let preview = "/previews/pr-1/pay/api";
     cluster.ask(Command::RestoreGroup { group: PathId::root(), version, force: true }).unwrap();
     let empty = |it: &str| GroupUpdate { id: path(it), apps: Some(vec![]), groups: Some(vec![]), dependencies: None };
@@ -281,7 +281,7 @@ fn who_says_all_of_a_group_does_not_mean_environments_in_it() {
 }
 
 #[test]
-fn a_policy_says_how_many_environments_each_may_have_and_names_those() {
+fn enforces_environments_per_user_quota() {
     let mut cluster = staging();
     let quota = Quota { environments_each: Some(1), ..Quota::default() };
     let policy = Some(Box::new(RunPolicy { quota, ..RunPolicy::default() }));
@@ -294,7 +294,7 @@ fn a_policy_says_how_many_environments_each_may_have_and_names_those() {
 }
 
 #[test]
-fn an_environment_takes_nothing_over_and_lies_in_no_other() {
+fn environment_cannot_overlap_groups_apps_or_environments() {
     let mut cluster = staging();
     up(&mut cluster, "/previews/pr-1", &[("pay/api", "api:pr-1")]).unwrap();
     for (at, why) in [
@@ -309,11 +309,11 @@ fn an_environment_takes_nothing_over_and_lies_in_no_other() {
     }
     let stray = put(&mut cluster, "/previews/pr-2", vec![app("/staging/x", 1)]).unwrap_err();
     assert!(matches!(stray, Rejected::NoSuchEnvironment { .. }), "{stray}");
-    assert_eq!(cluster.state.environments().count(), 1, "what is refused leaves nothing");
+    assert_eq!(cluster.state.environments().count(), 1, "rejected requests leave nothing behind");
 }
 
 #[test]
-fn a_name_that_means_nothing_is_refused_with_those_that_there_are() {
+fn unknown_service_name_is_rejected_with_candidates() {
     let mut cluster = staging();
     cluster.put(app("/staging/pay/any", 1)).unwrap();
     let mut hidden = fixed("/staging/hidden", 9009, &[]);
@@ -339,7 +339,7 @@ fn a_name_that_means_nothing_is_refused_with_those_that_there_are() {
             (Ok(_), Ok(address)) => {
                 cluster.settle();
                 assert_eq!(told(&cluster, "/staging/pay/caller", "A"), format!("<{address}>"), "{name}");
-                assert_eq!(told(&cluster, "/staging/pay/caller", "B"), "${service.x", "what has no end is text");
+                assert_eq!(told(&cluster, "/staging/pay/caller", "B"), "${service.x", "an unterminated reference is literal text");
             }
             (Err(refused), Err(why)) => assert!(refused.to_string().contains(why), "{name}: {refused}"),
             (other, _) => panic!("{name}: {other:?}"),
@@ -348,31 +348,31 @@ fn a_name_that_means_nothing_is_refused_with_those_that_there_are() {
 }
 
 #[test]
-fn a_plan_of_a_change_in_an_environment_does_not_foresee_its_end() {
+fn dry_run_does_not_simulate_environment_expiry() {
     let mut cluster = staging();
     up(&mut cluster, "/previews/pr-1", &[("pay/api", "api:pr-1")]).unwrap();
     let mut spec = cluster.app("/previews/pr-1/pay/api").current.spec.clone();
     spec.run.image = "api:2".to_owned();
     let mut rehearsal = rehearsal::Rehearsal::of(&cluster.state, Moment(cluster.now));
     rehearsal.ask(Principal::Leader, Command::PutApps { apps: vec![(spec, Expect::Any)], force: false }).unwrap();
-    assert!(!rehearsal.run(1_000), "it comes to an end");
-    assert!(rehearsal.now() < Moment(cluster.now + HOUR_MS), "nobody waits for the environment's");
+    assert!(!rehearsal.run(1_000), "the dry run finishes");
+    assert!(rehearsal.now() < Moment(cluster.now + HOUR_MS), "it does not wait for the expiry");
     assert_eq!(rehearsal.state.apps_in(&path("/previews")).filter(|it| !it.removing).count(), 1);
 }
 
 #[test]
-fn names_are_text_as_long_as_a_member_could_not_read_them() {
+fn service_references_are_literal_at_older_format_versions() {
     let mut cluster = Cluster::with_nodes(1);
     let spec = fixed("/a", 9001, &[("A", "${service.b}")]);
     let command = Command::PutApps { apps: vec![(spec, Expect::Any)], force: false };
     assert_eq!(command.level(), 5);
     cluster.ask(command).unwrap();
     cluster.settle();
-    assert_eq!(told(&cluster, "/a", "A"), "${service.b}", "as it was where it is in older logs");
+    assert_eq!(told(&cluster, "/a", "A"), "${service.b}", "older log entries must replay unchanged");
 }
 
 #[test]
-fn a_copy_is_in_nobody_s_way() {
+fn copy_does_not_conflict_with_its_original() {
     let mut cluster = staging();
     let mut original = fixed("/staging/shop", 9005, &[("CONSUL_SERVICE_NAME", "shop"), ("A", "1"), ("B", "2")]);
     let text = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
@@ -409,7 +409,7 @@ fn a_copy_is_in_nobody_s_way() {
     let labels = [("consul", "shop-pr-1-previews"), ("team", "pay")].map(text);
     assert_eq!(copy.policy.labels, labels.into());
     assert_eq!(copy.policy.health_checks[0].kind, HealthKind::Tcp { port: CheckPort::Index(0) });
-    assert_eq!(copy.policy.dependencies, ["/previews/pr-1/pay", "/db"].map(path), "the base's worker runs already");
+    assert_eq!(copy.policy.dependencies, ["/previews/pr-1/pay", "/db"].map(path), "the base's worker is already running");
     assert_eq!((copy.instances, copy.run.ports[0].host_port), (1, WantedHostPort::AS_SERVICE));
     assert_eq!(copy.run.volumes, [external("shop-pr-1-previews"), host(VolumeMode::Ro)]);
     let env = [("CONSUL_SERVICE_NAME", "shop-pr-1-previews"), ("A", "1"), ("B", "3"), ("C", "4")];

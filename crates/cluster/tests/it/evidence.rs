@@ -1,4 +1,4 @@
-//! What instances leave behind goes where somebody asks why they failed, and nowhere else.
+//! Diagnostics are attached to failures, and stored nowhere else.
 
 use crate::support::{Cluster, app, id, image, settings};
 use cluster::*;
@@ -27,7 +27,7 @@ fn last_words(failure: Option<&Arc<Failure>>) -> Option<String> {
     Some(failure?.evidence.as_ref()?.lines[0].text.clone())
 }
 
-/// A cluster in which `/web` runs once, and is updated to what will fail.
+/// Returns a cluster in which `/web`, with one instance, is being updated to a version that will fail.
 fn updating(rolls_back: bool) -> (Cluster, DeploymentId, InstanceId) {
     let mut cluster = Cluster::with_nodes(2);
     let settings = Settings { deployment_rollback: rolls_back, deployment_deadline_ms: DEADLINE_MS, ..settings() };
@@ -42,17 +42,17 @@ fn updating(rolls_back: bool) -> (Cluster, DeploymentId, InstanceId) {
 }
 
 #[test]
-fn what_a_crashed_instance_left_behind_is_its_failures_and_its_deployments() {
+fn crash_diagnostics_attach_to_app_and_deployment() {
     for comes_late in [false, true] {
         let (mut cluster, update, new) = updating(false);
         if comes_late {
             cluster.see(new, ended());
-            assert_eq!(cluster.app("/web").last_failure.as_ref().unwrap().evidence, None, "its end is told first");
+            assert_eq!(cluster.app("/web").last_failure.as_ref().unwrap().evidence, None, "the exit is reported first");
         }
         tell(&mut cluster, new, ended(), "no such table").unwrap();
         assert_eq!(last_words(cluster.app("/web").last_failure.as_ref()).unwrap(), "no such table");
-        assert_eq!(tell(&mut cluster, new, ended(), "again").unwrap_err(), Rejected::Nothing, "once is enough");
-        assert!(cluster.state.deployment(update).unwrap().failures.is_empty(), "it may still become well");
+        assert_eq!(tell(&mut cluster, new, ended(), "again").unwrap_err(), Rejected::Nothing, "a second report is ignored");
+        assert!(cluster.state.deployment(update).unwrap().failures.is_empty(), "the deployment may still succeed");
         cluster.wait(DEADLINE_MS + 1_000);
         let deployment = cluster.state.deployment(update).unwrap();
         assert!(matches!(deployment.outcome, Some(Outcome::Failed { .. })), "{:?}", deployment.outcome);
@@ -61,7 +61,7 @@ fn what_a_crashed_instance_left_behind_is_its_failures_and_its_deployments() {
 }
 
 #[test]
-fn who_is_stopped_for_its_health_leaves_evidence_with_its_removal_at_the_latest() {
+fn unhealthy_instance_diagnostics_arrive_by_removal() {
     let (mut cluster, _, new) = updating(false);
     let check = CheckResult { consecutive_failures: 3, ..CheckResult::default() };
     let health = Health::Failed;
@@ -75,12 +75,12 @@ fn who_is_stopped_for_its_health_leaves_evidence_with_its_removal_at_the_latest(
 }
 
 #[test]
-fn what_a_failed_deployment_stops_leaves_its_evidence_there() {
+fn failed_deployment_keeps_diagnostics_of_stopped_instances() {
     let (mut cluster, update, new) = updating(true);
     cluster.wait(DEADLINE_MS + 1_000);
     let deployment = cluster.state.deployment(update).unwrap();
     assert!(matches!(deployment.outcome, Some(Outcome::Failed { rolled_back_by: Some(_), .. })));
-    assert!(deployment.failures.is_empty(), "it runs, and is not healthy");
+    assert!(deployment.failures.is_empty(), "the instance is running but unhealthy");
     assert_ne!(cluster.state.instance(new).unwrap().goal, Goal::Run);
     assert!(cluster.state.wants_evidence(new));
     let killed = End { kind: EndKind::Killed, exit_code: Some(143), message: "stopped by Ekiden".to_owned() };
@@ -88,11 +88,11 @@ fn what_a_failed_deployment_stops_leaves_its_evidence_there() {
     let failure = cluster.state.deployment(update).unwrap().failures.get(&id("/web")).cloned();
     assert_eq!(failure.as_ref().unwrap().instance, new);
     assert_eq!(last_words(failure.as_ref()).unwrap(), "waits for the database");
-    assert_eq!(cluster.app("/web").last_failure, None, "what it is now has not failed");
+    assert_eq!(cluster.app("/web").last_failure, None, "the current version has not failed");
 }
 
 #[test]
-fn nobody_asks_for_what_an_update_replaces() {
+fn replaced_instances_need_no_diagnostics() {
     let (mut cluster, _, new) = updating(false);
     let old = cluster.wanted("/web")[0];
     assert_ne!(old, new);

@@ -1,4 +1,4 @@
-//! Releases, and how long changes take until customers have them.
+//! Releases and their lead times.
 
 use crate::support::{Cluster, app, image};
 use cluster::flow::{Stage, flow};
@@ -24,7 +24,7 @@ fn names(cluster: &Cluster) -> Vec<&str> {
 }
 
 #[test]
-fn what_comparisons_have_shown_is_kept_by_app_and_the_oldest_is_forgotten() {
+fn keeps_limited_perf_reports_per_app() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.ask(Command::Raise { level: LEVEL }).unwrap();
     let report = |n: u8| {
@@ -39,7 +39,7 @@ fn what_comparisons_have_shown_is_kept_by_app_and_the_oldest_is_forgotten() {
 }
 
 #[test]
-fn a_commit_has_one_release_and_a_name_one_commit() {
+fn release_names_and_commits_are_unique() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.ask(Command::Raise { level: LEVEL }).unwrap();
     let first = cluster.ask_as("ada", release("1.0.0", "aaa", Timestamp(1))).unwrap();
@@ -52,11 +52,11 @@ fn a_commit_has_one_release_and_a_name_one_commit() {
     for n in 0..RELEASES_KEPT {
         cluster.ask(release(&format!("1.1.{n}"), &format!("{n}"), Timestamp(1))).unwrap();
     }
-    assert_eq!((names(&cluster).len(), names(&cluster)[0]), (RELEASES_KEPT, "1.1.0"), "the oldest is forgotten first");
+    assert_eq!((names(&cluster).len(), names(&cluster)[0]), (RELEASES_KEPT, "1.1.0"), "the oldest is pruned first");
 }
 
 #[test]
-fn it_is_known_where_the_time_of_a_release_went() {
+fn breaks_down_release_lead_time() {
     const SECOND: u64 = 1_000;
     let mut cluster = Cluster::with_nodes(1);
     cluster.ask(Command::Raise { level: LEVEL }).unwrap();
@@ -79,7 +79,7 @@ fn it_is_known_where_the_time_of_a_release_went() {
         Command::Deploy { order: Box::new(Order { apps, force: true, once: None, terms }) }
     };
     cluster.ask(order("web:1", "/pay/1.0.0", 30 * SECOND)).unwrap();
-    // Its image takes long, and then it starts slowly.
+    // A slow image pull, then a slow start.
     cluster.wait(200 * SECOND);
     cluster.obey(Health::Unknown);
     cluster.wait(5 * SECOND);
@@ -100,7 +100,7 @@ fn it_is_known_where_the_time_of_a_release_went() {
     assert_eq!((arrived.slowest(), &*arrived.release, &*arrived.to), (Stage::Start, "/pay/1.0.0", "production"));
     assert_eq!((seen.deployments, seen.failed), (1, 0));
 
-    // The next one fails, and is mended ten minutes later.
+    // The next release fails and is fixed ten minutes later.
     let bad = cluster.ask(order("web:2", "/pay/1.0.1", 0)).unwrap().deployment.unwrap();
     cluster.ask(Command::RollBack { deployment: bad }).unwrap();
     cluster.settle();

@@ -1,4 +1,4 @@
-//! The cluster as its users see it: commands in, instances out.
+//! Integration tests of the cluster state machine, from commands to instances.
 
 mod access;
 mod comparing;

@@ -1,4 +1,4 @@
-//! In any history every app has a word that fits, found out once more by counting instances one by one.
+//! In any history, each app's status agrees with a naive count of its instances.
 
 use super::*;
 use crate::plan;
@@ -6,7 +6,7 @@ use crate::testing::histories::{self, Dice};
 use crate::{Agenda, ClusterId, Command, Entry, Principal, Settings};
 use std::collections::BTreeSet;
 
-/// What is so of an app, instance by instance.
+/// Facts about an app, counted instance by instance.
 struct Counted {
     wanted: usize,
     serving: usize,
@@ -37,7 +37,7 @@ fn count(state: &State, app: &App, now: Moment) -> Counted {
     }
 }
 
-/// Whether a word is right of what was counted.
+/// Returns whether a status is consistent with the counts.
 fn fits(word: Word, it: &Counted) -> bool {
     let misses = it.serving < it.wanted;
     match word {
@@ -52,7 +52,7 @@ fn fits(word: Word, it: &Counted) -> bool {
 }
 
 #[test]
-fn every_app_always_has_a_word_that_fits() {
+fn status_always_matches_naive_count() {
     let mut seen = BTreeSet::new();
     for seed in 200..280 {
         let (mut dice, mut agenda, mut state, mut now) = (Dice(seed), Agenda::default(), State::new(), 1_000_u64);
@@ -80,7 +80,7 @@ fn every_app_always_has_a_word_that_fits() {
                 assert!(status.since <= state.time().max(state.newest_version), "{place}");
                 assert!(status.next_retry.is_none_or(|it| it.0 >= now), "{place}");
                 assert_eq!(app.standing.whole, state.is_whole(app), "{place}");
-                // A loop goes on since its first failure, unless the app was changed.
+                // A crash loop keeps its start time unless the app was changed.
                 let loops = |it: &&Status| it.word == Word::CrashLooping && it.word == status.word;
                 if let Some(last) = before.get(&app.id).filter(loops) {
                     assert!(last.since == status.since || last.restarts > status.restarts, "{place}, was {last:?}");
@@ -90,5 +90,5 @@ fn every_app_always_has_a_word_that_fits() {
             }
         }
     }
-    assert_eq!(seen.len(), Word::ALL.len(), "the histories are too dull: {seen:?}");
+    assert_eq!(seen.len(), Word::ALL.len(), "too little coverage: {seen:?}");
 }

@@ -1,4 +1,4 @@
-//! Rosters are the same after any history, and with them a decision's work does not grow with its app.
+//! The instance index does not depend on history, and keeps a decision's cost independent of the app's size.
 
 use super::*;
 use crate::plan;
@@ -9,7 +9,7 @@ use crate::{
 };
 use model::protocol::{Observation, Seen};
 
-/// A cluster and its leader's agenda.
+/// A cluster and its leader's work queue.
 struct Cluster {
     state: State,
     agenda: Agenda,
@@ -45,9 +45,9 @@ impl Cluster {
         }
     }
 
-    /// The agent of an instance's node reports it.
+    /// Reports an instance's state as its agent would.
     fn see(&mut self, instance: InstanceId, seen: Seen) {
-        let record = self.state.instance(instance).expect("it is there").clone();
+        let record = self.state.instance(instance).expect("the instance exists").clone();
         let judged_by = self.state.assignment(&record).policy;
         let observations = vec![Observation { instance, judged_by, trial: None, seen, evidence: None }];
         self.apply(Command::Report { node: record.node.clone(), observations, destroyed: Vec::new() });
@@ -59,7 +59,7 @@ impl Cluster {
     }
 }
 
-/// The rosters, as of the moment up to which somebody has forgotten who is good.
+/// Returns `rosters` pruned as far as `other`, so that the two can be compared.
 fn aged(rosters: &Rosters, other: &Rosters) -> Rosters {
     let limit = |rosters: &Rosters, app: &AppId, kind: &Kind| {
         let members = rosters.kinds(app).find(|it| it.0 == kind);
@@ -68,7 +68,7 @@ fn aged(rosters: &Rosters, other: &Rosters) -> Rosters {
     let mut aged = rosters.clone();
     let apps: Vec<AppId> = aged.0.keys().cloned().collect();
     for app in apps {
-        let roster = aged.0.get_mut(&app).expect("it is there");
+        let roster = aged.0.get_mut(&app).expect("the app exists");
         for (kind, members) in Arc::make_mut(&mut roster.0) {
             let latest = limit(rosters, &app, kind).max(limit(other, &app, kind));
             if let Some(latest) = latest {
@@ -80,7 +80,7 @@ fn aged(rosters: &Rosters, other: &Rosters) -> Rosters {
 }
 
 #[test]
-fn every_roster_is_what_a_fresh_look_at_all_instances_gives() {
+fn incremental_index_matches_rebuilt_index() {
     let mut most_kinds = 0;
     for seed in 0..60 {
         let mut dice = Dice(seed);
@@ -98,7 +98,7 @@ fn every_roster_is_what_a_fresh_look_at_all_instances_gives() {
             cluster.apply(Command::Execute { steps });
         }
     }
-    assert!(most_kinds >= 6, "the histories are too dull: {most_kinds} kinds at most");
+    assert!(most_kinds >= 6, "too little coverage: at most {most_kinds} kinds");
 }
 
 #[test]
@@ -142,8 +142,8 @@ fn running() -> Seen {
     Seen::Running { ip: None, health: Health::Healthy, checks: Vec::new(), readiness }
 }
 
-/// What was done while an app of `n` instances got one more, while that was reported to run, while the app was then
-/// removed, instance by instance, and for all of them together.
+/// Measures, for an app of `n` instances, the work to add one instance, to handle one report, and to remove the whole
+/// app.
 fn work_of(n: u32, constraints: &[crate::Constraint]) -> [u64; 3] {
     let mut cluster = Cluster::new(Settings { min_live_ms: 1_000, ..Settings::default() });
     for n in 0..8 {
@@ -156,8 +156,8 @@ fn work_of(n: u32, constraints: &[crate::Constraint]) -> [u64; 3] {
     cluster.settle();
     let there = cluster.instances();
     assert_eq!(there.len(), n as usize);
-    // Late in its deployment, when most of it has happened.
-    let (last, others) = there.split_last().expect("there is one");
+    // Measure the last report of the deployment.
+    let (last, others) = there.split_last().expect("an instance exists");
     for it in others {
         cluster.see(*it, running());
     }
@@ -165,7 +165,7 @@ fn work_of(n: u32, constraints: &[crate::Constraint]) -> [u64; 3] {
     let report = work::of(|| cluster.see(*last, running()));
     cluster.now += 2_000;
     cluster.settle();
-    assert_eq!(cluster.state.n_active_deployments(), 0, "it has settled");
+    assert_eq!(cluster.state.n_active_deployments(), 0, "the deployment has finished");
     spec.instances += 1;
     let one_more = work::of(|| {
         cluster.apply(put(&spec));
@@ -182,7 +182,7 @@ fn work_of(n: u32, constraints: &[crate::Constraint]) -> [u64; 3] {
 }
 
 #[test]
-fn twice_the_instances_of_an_app_are_the_same_work_for_one_more_and_for_a_report() {
+fn work_per_launch_and_report_is_independent_of_app_size() {
     let constraint = |field: &str, operator, value: Option<&str>| crate::Constraint {
         field: field.to_owned(),
         operator,
@@ -198,7 +198,7 @@ fn twice_the_instances_of_an_app_are_the_same_work_for_one_more_and_for_a_report
         let [one_more, report, removal] = [0, 1, 2].map(|it| (once[it], twice[it]));
         assert!(one_more.1 <= one_more.0 + one_more.0 / 10, "one more: {one_more:?}, {constraints:?}");
         assert!(report.1 <= report.0 + report.0 / 10, "a report: {report:?}, {constraints:?}");
-        assert!(removal.1 <= 2 * removal.0 + removal.0 / 10, "a removal, all of it: {removal:?}, {constraints:?}");
-        assert!(one_more.0 > 0 && report.0 > 0, "something was counted");
+        assert!(removal.1 <= 2 * removal.0 + removal.0 / 10, "removing the app: {removal:?}, {constraints:?}");
+        assert!(one_more.0 > 0 && report.0 > 0, "no work was counted");
     }
 }

@@ -5,7 +5,7 @@ use cluster::scheduling::explain;
 use cluster::scheduling::plan;
 use cluster::*;
 
-/// What an update looks like round by round: in each, all agents obey once.
+/// Returns a summary of `/web` after each round of an update. In each round, all agents act once.
 fn rounds(cluster: &mut Cluster) -> Vec<String> {
     let mut pictures = vec![cluster.picture("/web")];
     while cluster.is_deploying() && pictures.len() < 30 {
@@ -16,7 +16,7 @@ fn rounds(cluster: &mut Cluster) -> Vec<String> {
 }
 
 #[test]
-fn a_deployment_ends_when_all_instances_are_healthy() {
+fn deployment_succeeds_when_all_instances_are_healthy() {
     let mut cluster = Cluster::with_nodes(3);
     let applied = cluster.put(app("/web", 3)).unwrap();
     assert_eq!(cluster.picture("/web"), "3 new staging");
@@ -38,7 +38,7 @@ fn a_deployment_ends_when_all_instances_are_healthy() {
 }
 
 #[test]
-fn an_app_without_health_checks_is_deployed_when_it_runs() {
+fn app_without_health_checks_is_deployed_once_running() {
     let mut cluster = Cluster::with_nodes(1);
     let mut spec = app("/web", 2);
     spec.policy.health_checks.clear();
@@ -48,7 +48,7 @@ fn an_app_without_health_checks_is_deployed_when_it_runs() {
 }
 
 #[test]
-fn other_health_checks_are_deployed_when_they_were_answered() {
+fn changed_health_checks_must_pass_before_deployment_ends() {
     use model::protocol::Seen;
     let seen = |health| Seen::Running { ip: None, health, checks: Vec::new(), readiness: Readiness::default() };
     let mut cluster = Cluster::with_nodes(1);
@@ -57,17 +57,17 @@ fn other_health_checks_are_deployed_when_they_were_answered() {
     cluster.settle();
     spec.policy.health_checks[0].interval_ms += 1;
     cluster.put(spec.clone()).unwrap();
-    assert!(!cluster.is_deploying(), "the same question, asked more seldom");
+    assert!(!cluster.is_deploying(), "only the interval changed");
 
     spec.policy.health_checks[0].kind = HealthKind::Command { value: "true".to_owned() };
     cluster.put(spec).unwrap();
-    let [instance] = cluster.wanted("/web")[..] else { panic!("the same one") };
+    let [instance] = cluster.wanted("/web")[..] else { panic!("expected the same instance") };
     let message = "have not passed their new health checks yet";
     let waits =
         explain::deployment(&cluster.state, cluster.state.active_deployments().next().unwrap(), Moment(cluster.now));
     assert!(waits.iter().any(|it| it.contains(message)), "{waits:?}");
     cluster.see_judged_by(first, instance, seen(Health::Healthy));
-    assert!(cluster.is_deploying(), "that is the answer to the old one");
+    assert!(cluster.is_deploying(), "that result is for the old check");
     cluster.see(instance, seen(Health::Unknown));
     cluster.see(instance, seen(Health::Unhealthy));
     assert!(cluster.is_deploying());
@@ -76,7 +76,7 @@ fn other_health_checks_are_deployed_when_they_were_answered() {
 }
 
 #[test]
-fn updates_keep_within_their_limits() {
+fn updates_respect_upgrade_strategy() {
     let check = |min: u32, over: u32, expect: &[&str]| {
         let mut cluster = Cluster::with_nodes(3);
         cluster.put(upgrade(app("/web", 4), min, over)).unwrap();
@@ -96,7 +96,7 @@ fn updates_keep_within_their_limits() {
             "4 new healthy",
         ],
     );
-    // Nothing may be missing, nothing may be too much: one temporary extra instance.
+    // With no shortfall and no surplus allowed, one temporary extra instance is used.
     check(
         100,
         0,
@@ -116,7 +116,7 @@ fn updates_keep_within_their_limits() {
 }
 
 #[test]
-fn an_update_that_never_becomes_healthy_leaves_the_old_instances_serving_and_can_be_rolled_back() {
+fn unhealthy_update_keeps_old_instances_and_can_be_rolled_back() {
     let mut cluster = Cluster::with_nodes(3);
     cluster.put(app("/web", 4)).unwrap();
     cluster.settle();
@@ -149,7 +149,7 @@ fn rolling_back_a_creation_removes_the_app() {
 }
 
 #[test]
-fn an_app_scales_up_and_down_without_replacing_anything() {
+fn scaling_replaces_no_instances() {
     let mut cluster = Cluster::with_nodes(3);
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
@@ -160,14 +160,14 @@ fn an_app_scales_up_and_down_without_replacing_anything() {
     assert_eq!(cluster.wanted("/web")[..2], before);
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
-    assert_eq!(cluster.wanted("/web"), before, "the youngest go first");
+    assert_eq!(cluster.wanted("/web"), before, "the youngest are stopped first");
     cluster.put(app("/web", 0)).unwrap();
     cluster.settle();
     assert_eq!((cluster.picture("/web"), cluster.is_deploying()), (String::new(), false), "suspended");
 }
 
 #[test]
-fn scaling_down_takes_unhealthy_instances_first() {
+fn scaling_down_stops_unhealthy_instances_first() {
     let mut cluster = Cluster::with_nodes(3);
     cluster.put(app("/web", 3)).unwrap();
     cluster.settle();
@@ -200,7 +200,7 @@ fn a_restart_replaces_every_instance() {
 }
 
 #[test]
-fn a_change_of_policy_restarts_nothing() {
+fn policy_change_restarts_nothing() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
@@ -209,15 +209,15 @@ fn a_change_of_policy_restarts_nothing() {
     spec.policy.labels.insert("team".to_owned(), "pay".to_owned());
     spec.policy.health_checks[0].interval_ms = 5_000;
     cluster.put(spec).unwrap();
-    assert!(!cluster.is_deploying(), "done at once");
+    assert!(!cluster.is_deploying(), "it finishes immediately");
     assert_eq!(cluster.wanted("/web"), before);
     let instance = cluster.state.instance(before[0]).unwrap();
     let assigned = cluster.state.assignment(instance).spec.unwrap();
-    assert_eq!(assigned.policy.health_checks[0].interval_ms, 5_000, "the agent is told");
+    assert_eq!(assigned.policy.health_checks[0].interval_ms, 5_000, "the agent receives the new policy");
 }
 
 #[test]
-fn what_names_no_image_is_run_as_it_is_said_in_the_operator_s() {
+fn app_without_image_uses_command_image() {
     let mut cluster = Cluster::with_nodes(1);
     let settings = Settings { command_image: "shell:1".to_owned(), ..settings() };
     cluster.ask(Command::Configure { settings }).unwrap();
@@ -245,7 +245,7 @@ fn what_names_no_image_is_run_as_it_is_said_in_the_operator_s() {
 }
 
 #[test]
-fn the_same_content_changes_nothing() {
+fn identical_definition_is_a_no_op() {
     let mut cluster = Cluster::with_nodes(1);
     let first = cluster.put(app("/web", 1)).unwrap();
     cluster.settle();
@@ -261,7 +261,7 @@ fn an_app_under_deployment_is_locked_unless_forced() {
     let first = cluster.put(app("/web", 1)).unwrap().deployment.unwrap();
     let state = cluster.state.clone();
     assert_eq!(cluster.put(app("/web", 2)), Err(Rejected::Locked { deployments: vec![first] }));
-    assert_eq!(cluster.state.app(&id("/web")), state.app(&id("/web")), "a refusal changes nothing");
+    assert_eq!(cluster.state.app(&id("/web")), state.app(&id("/web")), "a rejected command changes nothing");
     let apps = vec![(app("/web", 2), Expect::Any)];
     let second = cluster.ask(Command::PutApps { apps, force: true }).unwrap().deployment.unwrap();
     let outcome = cluster.state.deployment(first).unwrap().outcome.clone();
@@ -271,7 +271,7 @@ fn an_app_under_deployment_is_locked_unless_forced() {
 }
 
 #[test]
-fn who_takes_over_a_deployment_finishes_what_it_had_begun_elsewhere() {
+fn forced_deployment_finishes_superseded_work() {
     let mut cluster = Cluster::with_nodes(1);
     let both =
         |a: AppSpec, b: AppSpec, force| Command::PutApps { apps: vec![(a, Expect::Any), (b, Expect::Any)], force };
@@ -286,7 +286,7 @@ fn who_takes_over_a_deployment_finishes_what_it_had_begun_elsewhere() {
     assert_eq!((cluster.picture("/a").as_str(), cluster.picture("/b").as_str()), ("2 new healthy", "gone"));
     assert!(!cluster.is_deploying());
 
-    // The same content again, with force, does not leave an update half done.
+    // Forcing the same definition again does not leave an update half done.
     cluster.put(image(app("/a", 2), "web:2")).unwrap();
     let apps = vec![(image(app("/a", 2), "web:2"), Expect::Any)];
     cluster.ask(Command::PutApps { apps, force: true }).unwrap();
@@ -295,7 +295,7 @@ fn who_takes_over_a_deployment_finishes_what_it_had_begun_elsewhere() {
 }
 
 #[test]
-fn who_took_over_a_deployment_rolls_back_its_own_changes_only() {
+fn rolling_back_forced_deployment_reverts_only_its_own_changes() {
     let mut cluster = Cluster::with_nodes(2);
     for name in ["/a", "/b", "/c"] {
         cluster.put(app(name, 1)).unwrap();
@@ -321,10 +321,10 @@ fn who_took_over_a_deployment_rolls_back_its_own_changes_only() {
 }
 
 #[test]
-fn what_another_deployment_has_changed_since_is_neither_rolled_back_nor_cancelled() {
+fn rollback_and_cancel_skip_apps_changed_since() {
     for cancel in [false, true] {
         let mut cluster = Cluster::with_nodes(1);
-        // The first is settled while the second waits for a place that there is not.
+        // The first app finishes, while the second cannot be placed.
         let mut wide = app("/wide", 1);
         wide.run.resources.cpu_milli = 1 << 40;
         let apps = vec![(app("/a", 1), Expect::Any), (wide, Expect::Any)];
@@ -340,13 +340,13 @@ fn what_another_deployment_has_changed_since_is_neither_rolled_back_nor_cancelle
 }
 
 #[test]
-fn a_plan_that_came_too_late_takes_no_successor_for_surplus() {
+fn stale_plan_does_not_stop_replacements_as_surplus() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(upgrade(app("/web", 2), 100, 100)).unwrap();
     cluster.settle();
     cluster.put(image(upgrade(app("/web", 2), 100, 100), "web:2")).unwrap();
     assert_eq!(cluster.picture("/web"), "2 new staging, 2 old healthy");
-    // Made when there were others.
+    // A plan made for an earlier set of instances.
     let late = cluster.wanted("/web").into_iter().map(|it| Step::Stop { instance: it, reason: StopReason::Surplus });
     assert_eq!(cluster.apply(Command::Execute { steps: late.collect() }), Err(Rejected::Nothing));
     cluster.settle();
@@ -354,7 +354,7 @@ fn a_plan_that_came_too_late_takes_no_successor_for_surplus() {
 }
 
 #[test]
-fn a_cancelled_update_stays_where_it_is() {
+fn cancelled_update_keeps_mixed_versions() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(upgrade(app("/web", 4), 50, 0)).unwrap();
     cluster.settle();
@@ -367,7 +367,7 @@ fn a_cancelled_update_stays_where_it_is() {
 }
 
 #[test]
-fn a_killed_instance_is_replaced_and_with_scale_is_not() {
+fn killed_instance_is_replaced_unless_scaling() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 3)).unwrap();
     cluster.settle();
@@ -376,7 +376,7 @@ fn a_killed_instance_is_replaced_and_with_scale_is_not() {
     assert_eq!(cluster.ask(kill(false)).unwrap().killed, [victim]);
     cluster.settle();
     assert_eq!((cluster.wanted("/web").len(), cluster.is_deploying()), (3, false));
-    assert_eq!(cluster.ask(kill(false)).unwrap().killed, [], "it is gone already");
+    assert_eq!(cluster.ask(kill(false)).unwrap().killed, [], "it is already gone");
 
     let victim = cluster.wanted("/web")[0];
     let applied =
@@ -389,13 +389,13 @@ fn a_killed_instance_is_replaced_and_with_scale_is_not() {
 }
 
 #[test]
-fn a_deleted_app_goes_when_its_instances_have_ended_and_leaves_nothing() {
+fn deleted_app_disappears_after_its_instances_stop() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
     cluster.ask(Command::RemoveApp { app: id("/web"), force: false }).unwrap();
     assert_eq!(cluster.picture("/web"), "2 new stopping");
-    assert!(cluster.state.live_app(&id("/web")).is_none(), "users do not see it any more");
+    assert!(cluster.state.live_app(&id("/web")).is_none(), "it is hidden from users");
     cluster.settle();
     assert_eq!(cluster.picture("/web"), "gone");
     assert!(cluster.state.nodes().all(|it| it.used == Resources::default() && it.ports.is_empty()));
@@ -404,7 +404,7 @@ fn a_deleted_app_goes_when_its_instances_have_ended_and_leaves_nothing() {
 }
 
 #[test]
-fn an_app_is_neither_inside_nor_around_another() {
+fn rejects_nested_app_ids() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(app("/pay/api", 1)).unwrap();
     for nested in ["/pay", "/pay/api/v2"] {
@@ -416,7 +416,7 @@ fn an_app_is_neither_inside_nor_around_another() {
 }
 
 #[test]
-fn conditions_on_what_is_there_are_kept() {
+fn enforces_preconditions() {
     let mut cluster = Cluster::with_nodes(1);
     let mut put = |n, expect| {
         let answer = cluster.apply(Command::PutApps { apps: vec![(app("/web", n), expect)], force: true });
@@ -430,7 +430,7 @@ fn conditions_on_what_is_there_are_kept() {
 }
 
 #[test]
-fn what_others_made_where_something_was_deleted_stays_and_the_deletion_cannot_be_taken_back() {
+fn deletion_cannot_be_undone_after_conflicting_creation() {
     let mut shared = app("/a", 0);
     let volume = ExternalVolume {
         container_path: "/data".to_owned(),
@@ -467,13 +467,13 @@ fn what_others_made_where_something_was_deleted_stays_and_the_deletion_cannot_be
 }
 
 #[test]
-fn an_app_that_is_put_as_it_is_belongs_to_whoever_deploys_it() {
+fn unchanged_app_stays_with_its_deployment() {
     let mut cluster = Cluster::with_nodes(1);
     let first = cluster.put(app("/a", 1)).unwrap().deployment.unwrap();
     for force in [false, true] {
         let apps = vec![(app("/a", 1), Expect::Any), (app(&format!("/b{force}"), 1), Expect::Any)];
         cluster.ask(Command::PutApps { apps, force }).unwrap();
-        assert_eq!(cluster.app("/a").deployment, Some(first), "nothing of it is taken over");
+        assert_eq!(cluster.app("/a").deployment, Some(first), "it is not taken over");
     }
     let apps = vec![(app("/a", 2), Expect::Any), (app("/c", 1), Expect::Any)];
     let refused = cluster.ask(Command::PutApps { apps, force: false });
@@ -481,7 +481,7 @@ fn an_app_that_is_put_as_it_is_belongs_to_whoever_deploys_it() {
 }
 
 #[test]
-fn a_plan_is_bounded_also_where_one_app_has_many_instances_to_end() {
+fn plan_size_is_bounded_for_large_apps() {
     let mut cluster = Cluster::with_nodes(0);
     let mut big = node("n1", &[]);
     big.capacity = Resources { cpu_milli: 1 << 40, memory_bytes: 1 << 50, disk_bytes: 0 };
@@ -494,7 +494,7 @@ fn a_plan_is_bounded_also_where_one_app_has_many_instances_to_end() {
     assert_eq!(steps.len(), plan::MAX_STEPS);
     cluster.apply(Command::Execute { steps }).unwrap();
     cluster.plan();
-    // Twelve thousand reports: none of them looks at all instances.
+    // Twelve thousand reports, none of which may scan all instances.
     cluster.settle();
     assert_eq!(cluster.picture("/many"), "gone");
 }

@@ -1,4 +1,4 @@
-//! Groups: what an update of the tree makes of the apps in it.
+//! How group updates affect the apps in the tree.
 
 use crate::support::*;
 use cluster::*;
@@ -20,21 +20,21 @@ fn apps(cluster: &Cluster) -> Vec<String> {
 }
 
 #[test]
-fn what_is_listed_replaces_and_what_is_absent_stays() {
+fn listed_fields_replace_and_omitted_fields_stay() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/shop/web", 1)).unwrap();
     cluster.put(app("/shop/db/main", 1)).unwrap();
     cluster.put(app("/other", 1)).unwrap();
     cluster.settle();
     let table = [
-        // The own apps are given: those not listed go; the groups inside stay.
+        // With `apps`, unlisted apps are removed and subgroups stay.
         (group("/shop", vec![app("/shop/api", 1)]), vec!["/other", "/shop/api", "/shop/db/main"]),
-        // The groups are given: what is in none of them goes, own apps stay.
+        // With `groups`, unlisted subgroups are removed and the group's own apps stay.
         (
             GroupUpdate { apps: None, groups: Some(vec![group("/shop/cache", vec![])]), ..group("/shop", vec![]) },
             vec!["/other", "/shop/api"],
         ),
-        // Nothing is given: nothing changes.
+        // With neither, nothing changes.
         (GroupUpdate { apps: None, ..group("/shop", vec![]) }, vec!["/other", "/shop/api"]),
         (
             GroupUpdate {
@@ -52,7 +52,7 @@ fn what_is_listed_replaces_and_what_is_absent_stays() {
 }
 
 #[test]
-fn a_group_that_somebody_made_stays_when_it_is_empty() {
+fn explicit_group_survives_when_empty() {
     let mut cluster = Cluster::with_nodes(1);
     put(&mut cluster, group("/made", vec![app("/made/web", 1)])).unwrap();
     cluster.put(app("/implied/web", 1)).unwrap();
@@ -88,7 +88,7 @@ fn a_group_and_an_app_never_share_a_path() {
         "no app inside another"
     );
     assert!(cluster.state.groups().eq(before.groups()) && cluster.state.apps().eq(before.apps()), "nothing changed");
-    // In one update one may give way to the other.
+    // A single update may replace an app with a group.
     put(&mut cluster, GroupUpdate { groups: Some(vec![group("/web", vec![app("/web/in", 1)])]), ..group("/", vec![]) })
         .unwrap();
 }
@@ -111,7 +111,7 @@ fn scaling_a_group_rounds_up_and_restarts_nothing() {
 }
 
 #[test]
-fn a_group_goes_back_to_what_it_was_at_a_version_of_the_tree() {
+fn restores_group_to_a_tree_version() {
     let mut cluster = Cluster::with_nodes(3);
     let first = put(&mut cluster, group("/shop", vec![app("/shop/web", 2), app("/shop/db", 1)])).unwrap();
     cluster.settle();
@@ -133,13 +133,13 @@ fn a_group_goes_back_to_what_it_was_at_a_version_of_the_tree() {
     cluster.settle();
     assert_eq!(apps(&cluster), ["/other", "/shop/db", "/shop/web"]);
     assert_eq!(cluster.app("/shop/web").current.spec.run.image, "web:1");
-    assert_eq!(cluster.wanted("/shop/db"), db, "what did not change was not restarted");
+    assert_eq!(cluster.wanted("/shop/db"), db, "unchanged apps are not restarted");
     assert!(cluster.state.group(&path("/shop")).unwrap().current().unwrap().dependencies.is_empty());
     assert_eq!(cluster.ask(restore(Timestamp(7))), Err(Rejected::NoGroupVersion { group: path("/shop") }));
 }
 
 #[test]
-fn so_many_versions_of_the_tree_are_kept_and_graves_no_longer_than_they() {
+fn prunes_tree_versions_and_their_tombstones() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/gone", 1)).unwrap();
     let with = cluster.state.tree_versions().next_back().unwrap();
@@ -155,12 +155,12 @@ fn so_many_versions_of_the_tree_are_kept_and_graves_no_longer_than_they() {
     assert!(cluster.state.tree_versions().next().unwrap() > with);
     assert!(
         cluster.state.apps_at(&PathId::root(), with).is_empty(),
-        "it is forgotten with the last version that had it"
+        "it is pruned with the last version that had it"
     );
 }
 
 #[test]
-fn a_rollback_restores_apps_and_groups_that_the_deployment_changed_and_no_others() {
+fn rollback_restores_only_what_the_deployment_changed() {
     let mut cluster = Cluster::with_nodes(3);
     put(&mut cluster, group("/shop", vec![app("/shop/web", 1), app("/shop/db", 1)])).unwrap();
     cluster.settle();

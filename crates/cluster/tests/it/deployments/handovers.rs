@@ -37,7 +37,7 @@ fn next_change_proceeds_once_all_instances_are_healthy() {
 }
 
 #[test]
-fn crash_within_min_live_fails_the_deployment_that_handed_over() {
+fn crash_within_min_healthy_time_fails_the_earlier_deployment() {
     for crashes in [true, false] {
         let mut cluster = cluster(2);
         let first = cluster.put(app("/web", 2)).unwrap();
@@ -53,7 +53,7 @@ fn crash_within_min_live_fails_the_deployment_that_handed_over() {
 }
 
 #[test]
-fn update_that_waits_for_its_own_port_says_so_and_accepts_the_fix() {
+fn update_blocked_by_its_own_port_is_explained_and_fixable() {
     let fixed = |tag| {
         let mut spec = image(app("/web", 1), tag);
         spec.run.ports[0].host_port = WantedHostPort::Fixed(8080);

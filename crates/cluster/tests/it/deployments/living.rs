@@ -1,4 +1,4 @@
-//! New instances live for a while before they count; other health checks are passed before anybody is judged by them.
+//! The minimum healthy time of new instances, and the trial of changed health checks.
 
 use crate::support::*;
 use cluster::apply::{DEADLINE_LABEL, ROLLBACK_LABEL};
@@ -6,7 +6,7 @@ use cluster::scheduling::explain;
 use cluster::*;
 use model::protocol::{Observation, Seen};
 
-/// How long a new instance lives before it counts, as long as nobody says otherwise.
+/// The default minimum healthy time.
 const MIN_LIVE_MS: u64 = 5_000;
 
 fn cluster() -> Cluster {
@@ -26,7 +26,7 @@ fn labelled(mut spec: AppSpec, name: &str, value: &str) -> AppSpec {
     spec
 }
 
-/// A cluster in which this app has been living.
+/// Returns a cluster in which this app is fully deployed.
 fn with(spec: &AppSpec) -> Cluster {
     let mut cluster = cluster();
     cluster.put(spec.clone()).unwrap();
@@ -36,23 +36,23 @@ fn with(spec: &AppSpec) -> Cluster {
     cluster
 }
 
-/// The deployment that was opened last.
+/// Returns the most recent deployment.
 fn latest(cluster: &Cluster) -> Deployment {
-    Deployment::clone(cluster.state.deployments().next_back().expect("there is one"))
+    Deployment::clone(cluster.state.deployments().next_back().expect("a deployment exists"))
 }
 
 fn why(cluster: &Cluster) -> String {
     explain::deployment(&cluster.state, &latest(cluster), Moment(cluster.now)).join("; ")
 }
 
-/// Instances of what is aimed at that run.
+/// Returns the running instances of the target version.
 fn new_ones(cluster: &Cluster) -> Vec<InstanceId> {
     let app = cluster.app("/web");
     let new = cluster.state.instances_of(app).filter(|it| it.is_wanted() && app.is_current(it) && it.is_running());
     new.map(|it| it.id).collect()
 }
 
-/// How many of the old ones still serve.
+/// Counts the old instances that are not stopping.
 fn n_old(cluster: &Cluster) -> usize {
     let app = cluster.app("/web");
     cluster.state.instances_of(app).filter(|it| it.is_wanted() && !app.is_current(it)).count()
@@ -63,7 +63,7 @@ fn running(health: Health) -> Seen {
 }
 
 #[test]
-fn a_deployment_ends_when_its_instances_have_lived() {
+fn deployment_ends_after_min_healthy_time() {
     for spec in [app("/web", 3), unchecked(app("/web", 3))] {
         let mut cluster = cluster();
         cluster.put(spec).unwrap();
@@ -77,8 +77,8 @@ fn a_deployment_ends_when_its_instances_have_lived() {
 }
 
 #[test]
-fn a_version_that_ends_soon_replaces_nothing_and_fails_with_the_evidence() {
-    // What ends by itself, well or not; and what passes its checks once.
+fn version_that_crashes_early_replaces_nothing_and_fails() {
+    // Apps without health checks, and apps that pass them before they crash.
     for (spec, min, over) in [
         (unchecked(app("/web", 4)), 100, 100),
         (unchecked(app("/web", 4)), 50, 0),
@@ -118,11 +118,11 @@ fn a_version_that_ends_soon_replaces_nothing_and_fails_with_the_evidence() {
 }
 
 #[test]
-fn one_that_was_unhealthy_for_a_moment_begins_anew() {
+fn brief_failure_restarts_min_healthy_time() {
     let mut cluster = with(&app("/web", 1));
     cluster.put(image(app("/web", 1), "web:2")).unwrap();
     cluster.obey(Health::Healthy);
-    let [new] = new_ones(&cluster)[..] else { panic!("one is new") };
+    let [new] = new_ones(&cluster)[..] else { panic!("expected one new instance") };
     cluster.wait(MIN_LIVE_MS - 1_000);
     cluster.see(new, running(Health::Unhealthy));
     cluster.see(new, running(Health::Healthy));
@@ -132,7 +132,7 @@ fn one_that_was_unhealthy_for_a_moment_begins_anew() {
     assert_eq!(n_old(&cluster), 0);
 }
 
-/// How long the update of so many healthy instances takes, where each is healthy 100 ms after its launch.
+/// Returns the duration of an update of `n` instances that each become healthy after 100 ms.
 fn duration_of_update(n: u32, min: u32, over: u32) -> u64 {
     let mut cluster = with(&upgrade(app("/web", n), min, over));
     let began = cluster.now;
@@ -145,10 +145,10 @@ fn duration_of_update(n: u32, min: u32, over: u32) -> u64 {
 }
 
 #[test]
-fn an_update_waits_once_for_the_first_and_once_for_the_last_however_many_there_are() {
-    // All at once: one wait is the other.
+fn update_waits_only_for_first_and_last_instance() {
+    // When all start together, the two waits coincide.
     assert!(duration_of_update(9, 100, 100) < MIN_LIVE_MS + 1_000);
-    // One after the other.
+    // In batches.
     for (n, min, over) in [(2, 100, 0), (9, 100, 0), (9, 50, 0), (9, 90, 20)] {
         let took = duration_of_update(n, min, over);
         assert!((2 * MIN_LIVE_MS..2 * MIN_LIVE_MS + 5_000).contains(&took), "{n} {min} {over}: {took}");
@@ -156,13 +156,13 @@ fn an_update_waits_once_for_the_first_and_once_for_the_last_however_many_there_a
 }
 
 #[test]
-fn a_version_of_which_one_fails_has_to_prove_itself_again() {
+fn failure_requires_version_to_be_verified_again() {
     let spec = upgrade(app("/web", 6), 100, 0);
     let mut cluster = with(&spec);
     cluster.put(image(spec, "web:2")).unwrap();
     cluster.obey(Health::Healthy);
     cluster.wait(MIN_LIVE_MS);
-    // It has proven itself, the next ones count at once.
+    // The version is verified, so later instances count immediately.
     cluster.obey(Health::Healthy);
     cluster.obey(Health::Healthy);
     assert_eq!(n_old(&cluster), 4, "{}", cluster.picture("/web"));
@@ -172,7 +172,7 @@ fn a_version_of_which_one_fails_has_to_prove_itself_again() {
         cluster.obey(Health::Healthy);
         cluster.wait(100);
     }
-    assert_eq!(n_old(&cluster), 4, "no further one goes: {}", cluster.picture("/web"));
+    assert_eq!(n_old(&cluster), 4, "no more old instances stop: {}", cluster.picture("/web"));
     cluster.wait(MIN_LIVE_MS);
     for _ in 0..40 {
         cluster.obey(Health::Healthy);
@@ -182,7 +182,7 @@ fn a_version_of_which_one_fails_has_to_prove_itself_again() {
 }
 
 #[test]
-fn the_time_is_a_setting_and_a_label_and_nobody_is_late_meanwhile() {
+fn min_healthy_time_is_configurable_and_extends_deadline() {
     for (setting_ms, label, expect) in
         [(0, None, 0), (2_000, None, 2_000), (2_000, Some("0"), 0), (0, Some("7"), 7_000)]
     {
@@ -200,7 +200,7 @@ fn the_time_is_a_setting_and_a_label_and_nobody_is_late_meanwhile() {
 }
 
 #[test]
-fn scaling_what_is_proven_costs_nothing_at_the_floor_and_its_end_waits_for_the_new_ones() {
+fn scale_up_counts_immediately_but_waits_to_finish() {
     let mut cluster = with(&app("/web", 2));
     cluster.put(app("/web", 4)).unwrap();
     cluster.obey(Health::Healthy);
@@ -208,25 +208,25 @@ fn scaling_what_is_proven_costs_nothing_at_the_floor_and_its_end_waits_for_the_n
     assert_eq!((serving, cluster.is_deploying()), (4, true));
     cluster.wait(MIN_LIVE_MS);
     assert!(!cluster.is_deploying());
-    // Who has lived has nothing to wait for.
+    // Scaling down has nothing to wait for.
     cluster.put(app("/web", 3)).unwrap();
     cluster.obey(Health::Healthy);
     assert!(!cluster.is_deploying());
 }
 
-/// The same app, asked by another health check.
+/// Returns the same app with a different health check.
 fn asked(mut spec: AppSpec, command: &str) -> AppSpec {
     spec.policy.health_checks[0].kind = HealthKind::Command { value: command.to_owned() };
     spec
 }
 
-/// Who follows the version aimed at.
+/// Returns the instances that use the target version's health checks.
 fn followers(cluster: &Cluster) -> Vec<InstanceId> {
     let app = cluster.app("/web");
     cluster.state.instances_of(app).filter(|it| it.is_wanted() && !app.is_behind(it)).map(|it| it.id).collect()
 }
 
-/// What the agents are told to ask.
+/// Counts the assignments that have this check command.
 fn told(cluster: &Cluster, command: &str) -> usize {
     let command = HealthKind::Command { value: command.to_owned() };
     let specs = cluster.state.instances().filter_map(|it| cluster.state.assignment(it).spec);
@@ -234,7 +234,7 @@ fn told(cluster: &Cluster, command: &str) -> usize {
 }
 
 #[test]
-fn other_health_checks_are_told_to_one_and_when_that_one_has_passed_to_the_others() {
+fn new_health_checks_apply_to_one_instance_first() {
     for (min, over) in [(100, 100), (100, 0), (0, 0)] {
         let spec = upgrade(app("/web", 4), min, over);
         let mut cluster = with(&spec);
@@ -243,8 +243,8 @@ fn other_health_checks_are_told_to_one_and_when_that_one_has_passed_to_the_other
         cluster.put(spec.clone()).unwrap();
         cluster.put(asked(spec, "true")).unwrap();
         let labels = all.iter().map(|it| cluster.state.assignment(cluster.state.instance(*it).unwrap()).spec.unwrap());
-        assert!(labels.into_iter().all(|it| it.policy.labels.contains_key("team")), "what else was told stays told");
-        let [first] = followers(&cluster)[..] else { panic!("one follows: {:?}", followers(&cluster)) };
+        assert!(labels.into_iter().all(|it| it.policy.labels.contains_key("team")), "other policy changes still apply to all");
+        let [first] = followers(&cluster)[..] else { panic!("expected one instance on trial: {:?}", followers(&cluster)) };
         assert_eq!(told(&cluster, "true"), 1);
         cluster.wait(60_000);
         assert_eq!(followers(&cluster), [first], "it has not passed them yet");
@@ -260,14 +260,14 @@ fn other_health_checks_are_told_to_one_and_when_that_one_has_passed_to_the_other
 }
 
 #[test]
-fn a_health_check_that_turns_out_wrong_stops_after_the_first_and_says_why() {
+fn wrong_health_check_stops_at_first_instance_with_reason() {
     let spec = labelled(labelled(app("/web", 4), DEADLINE_LABEL, "30"), ROLLBACK_LABEL, "true");
     let mut cluster = with(&spec);
     let all = cluster.wanted("/web");
     let before = cluster.app("/web").current.version;
     cluster.put(asked(spec, "false")).unwrap();
-    let [first] = followers(&cluster)[..] else { panic!("one follows") };
-    // Its agent goes on judging it by what it passed.
+    let [first] = followers(&cluster)[..] else { panic!("expected one instance on trial") };
+    // Its agent keeps reporting health by the old checks.
     let node = cluster.state.instance(first).unwrap().node.clone();
     let trial = Some("the command exited with code 1".to_owned());
     let seen =
@@ -277,7 +277,7 @@ fn a_health_check_that_turns_out_wrong_stops_after_the_first_and_says_why() {
         cluster.wait(1_000);
         assert_eq!((told(&cluster, "false"), cluster.picture("/web").as_str()), (1, "4 new healthy"));
         let serving = latest(&cluster).changes[&id("/web")].closeness.serving;
-        assert_eq!(serving, 0, "none has passed what is asked now");
+        assert_eq!(serving, 0, "none has passed the new checks");
     }
     let update = latest(&cluster).id;
     cluster.wait(10_000);
@@ -291,7 +291,7 @@ fn a_health_check_that_turns_out_wrong_stops_after_the_first_and_says_why() {
 }
 
 #[test]
-fn who_does_not_serve_is_told_at_once_and_a_late_plan_tells_nobody() {
+fn unhealthy_instances_switch_checks_immediately_and_stale_steps_are_ignored() {
     let mut cluster = with(&app("/web", 3));
     let all = cluster.wanted("/web");
     for instance in &all[1..] {
@@ -301,7 +301,7 @@ fn who_does_not_serve_is_told_at_once_and_a_late_plan_tells_nobody() {
     cluster.apply(Command::PutApps { apps, force: false }).unwrap();
     let version = cluster.app("/web").current.version;
     let follow = |it: &InstanceId| Step::Follow { instance: *it, version };
-    // Whatever the order: those that serve wait while one is on trial.
+    // In any step order, healthy instances wait while one is on trial.
     let mut steps: Vec<Step> = all.iter().rev().map(follow).collect();
     steps.push(Step::Follow { instance: all[0], version: Timestamp(1) });
     cluster.apply(Command::Execute { steps }).unwrap();
@@ -311,7 +311,7 @@ fn who_does_not_serve_is_told_at_once_and_a_late_plan_tells_nobody() {
 }
 
 #[test]
-fn what_is_forgiven_still_serves_and_is_not_replaced_for_it() {
+fn instance_below_failure_threshold_counts_as_healthy() {
     let missed = |forgiven| {
         let check = CheckResult { forgiven, consecutive_failures: 1, ..CheckResult::default() };
         let readiness = Readiness::default();
@@ -323,12 +323,12 @@ fn what_is_forgiven_still_serves_and_is_not_replaced_for_it() {
             cluster.see(instance, missed(forgiven));
         }
         cluster.put(image(app("/web", 3), "web:2")).unwrap();
-        assert_eq!(n_old(&cluster), left, "forgiven: {forgiven}");
+        assert_eq!(n_old(&cluster), left, "below the failure threshold: {forgiven}");
     }
 }
 
 #[test]
-fn an_end_under_way_is_hurried_by_another_kill_and_by_less_grace() {
+fn second_kill_or_shorter_grace_period_speeds_up_stop() {
     let mut spec = app("/web", 1);
     spec.policy.kill_grace_ms = Some(600_000);
     let mut cluster = with(&spec);
@@ -347,18 +347,18 @@ fn an_end_under_way_is_hurried_by_another_kill_and_by_less_grace() {
 }
 
 #[test]
-fn deleting_an_app_hurries_the_ends_that_are_under_way() {
+fn deleting_an_app_speeds_up_pending_stops() {
     let mut spec = app("/web", 2);
     spec.policy.kill_grace_ms = Some(600_000);
     let mut cluster = with(&spec);
-    let [victim, other] = cluster.wanted("/web")[..] else { panic!("two run") };
+    let [victim, other] = cluster.wanted("/web")[..] else { panic!("expected two instances") };
     cluster.ask(Command::Kill { instances: vec![victim], scale: false, force: false, wipe: false }).unwrap();
     cluster.ask(Command::RemoveApp { app: id("/web"), force: true }).unwrap();
     let grace = |it| cluster.state.assignment(cluster.state.instance(it).unwrap()).kill_grace_ms;
     assert_eq!((grace(victim), grace(other)), (cluster::state::KILL_GRACE_MS, 600_000));
 }
 
-/// The agents of these nodes can, or cannot, tell Consul.
+/// Sets or clears the Consul error of these nodes.
 fn mute(cluster: &mut Cluster, nodes: &[&str], reason: Option<&str>) {
     for node in nodes {
         let mute = reason.map(str::to_owned);
@@ -367,7 +367,7 @@ fn mute(cluster: &mut Cluster, nodes: &[&str], reason: Option<&str>) {
 }
 
 #[test]
-fn what_nobody_can_find_replaces_nothing_that_is_found() {
+fn update_waits_for_consul_registration() {
     let spec = upgrade(app("/web", 3), 100, 100);
     let mut cluster = with(&spec);
     let nodes = ["n1", "n2", "n3"];
@@ -385,7 +385,7 @@ fn what_nobody_can_find_replaces_nothing_that_is_found() {
 }
 
 #[test]
-fn a_silent_consul_holds_up_neither_recovery_nor_what_is_not_found_there() {
+fn consul_outage_blocks_neither_recovery_nor_unregistered_apps() {
     let mut cluster = with(&app("/web", 3));
     mute(&mut cluster, &["n1", "n2", "n3"], Some("connection refused"));
     let dead = cluster.wanted("/web")[0];
@@ -407,7 +407,7 @@ fn a_silent_consul_holds_up_neither_recovery_nor_what_is_not_found_there() {
 }
 
 #[test]
-fn launches_prefer_nodes_on_which_they_are_found() {
+fn placement_prefers_nodes_with_working_consul() {
     let mut cluster = cluster();
     mute(&mut cluster, &["n1", "n2"], Some("connection refused"));
     cluster.put(app("/web", 3)).unwrap();

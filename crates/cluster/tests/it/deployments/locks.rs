@@ -1,4 +1,4 @@
-//! What a lock keeps others from, what it does not, and how it ends; what a pin holds.
+//! What locks and pins block, and how they end.
 
 use crate::support::{Cluster, app, id, image, settings};
 use cluster::*;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 const HOUR_MS: u64 = 3_600_000;
 
-/// What somebody asks of a cluster.
+/// Builds a command for a cluster.
 type Ask = Box<dyn Fn(&Cluster) -> Command>;
 
 fn path(text: &str) -> PathId {
@@ -26,7 +26,7 @@ fn put(spec: AppSpec) -> Command {
     Command::PutApps { apps: vec![(spec, Expect::Any)], force: true }
 }
 
-/// Who stands in the way, if anybody does.
+/// Returns the lock that blocked a command, if any.
 fn guard(result: Result<Applied, Rejected>) -> Option<Guard> {
     match result {
         Err(Rejected::Guarded(guard)) => Some(guard),
@@ -46,7 +46,7 @@ fn running() -> Cluster {
 }
 
 #[test]
-fn a_lock_holds_what_is_wanted_and_not_what_heals() {
+fn lock_blocks_definition_changes_but_not_recovery() {
     let pay = || path("/pay");
     let api = || id("/pay/api");
     let before = running().app("/pay/api").current.version;
@@ -99,7 +99,7 @@ fn a_lock_holds_what_is_wanted_and_not_what_heals() {
             if is_refused {
                 assert!(before.apps().eq(cluster.state.apps()), "{command:?}");
             }
-            // Whose lock it is, and what the control plane does by itself, is never held up.
+            // The lock's owner and the control plane are never blocked.
             let mut cluster = running();
             lock(&mut cluster, "anna", "/pay", None).unwrap();
             assert_eq!(self::guard(cluster.ask_as("anna", command.clone())), None, "{command:?}");
@@ -111,7 +111,7 @@ fn a_lock_holds_what_is_wanted_and_not_what_heals() {
 }
 
 #[test]
-fn a_deployment_under_way_goes_on_under_a_lock_and_is_its_owners_to_end() {
+fn active_deployment_continues_under_lock_and_others_cannot_end_it() {
     for command in [|deployment| Command::RollBack { deployment }, |deployment| Command::Cancel { deployment }] {
         let mut cluster = running();
         let update = put(image(app("/pay/api", 2), "web:2"));
@@ -147,7 +147,7 @@ fn data_is_not_destroyed_under_a_lock() {
 }
 
 #[test]
-fn a_refusal_says_all_of_it() {
+fn rejection_names_owner_reason_and_fix() {
     let mut cluster = running();
     let link = "https://issues/1423".to_owned();
     let terms = LockTerms { reason: "load test".to_owned(), link, for_ms: Some(HOUR_MS) };
@@ -166,7 +166,7 @@ fn a_refusal_says_all_of_it() {
 }
 
 #[test]
-fn a_lock_ends_by_its_owner_by_itself_or_by_force_with_a_reason() {
+fn lock_ends_by_release_expiry_or_break() {
     let update = || put(image(app("/pay/api", 2), "web:2"));
     let ended = |applied: Applied| match applied.events.into_iter().next() {
         Some(Event::LockEnded { how, .. }) => how,
@@ -196,21 +196,21 @@ fn a_lock_ends_by_its_owner_by_itself_or_by_force_with_a_reason() {
 }
 
 #[test]
-fn a_lock_outlives_whoever_led_and_ends_on_time_all_the_same() {
+fn lock_survives_leader_change_and_expires_on_time() {
     let mut cluster = running();
     lock(&mut cluster, "anna", "/pay", Some(HOUR_MS)).unwrap();
-    // As a member does that starts from a snapshot.
+    // Simulate a server that starts from a snapshot.
     cluster.state = cluster.state.clone().indexed();
     cluster.agenda = Agenda::everything(&cluster.state);
     cluster.wait(HOUR_MS - 100);
     assert!(guard(cluster.ask_as("ben", put(image(app("/pay/api", 2), "web:2")))).is_some());
     cluster.wait(200);
-    assert_eq!(cluster.state.locks().count(), 0, "its end is in the log, whoever leads");
+    assert_eq!(cluster.state.locks().count(), 0, "the new leader expires it");
     assert_eq!(cluster.agenda.n_timers(), Agenda::everything(&cluster.state).n_timers());
 }
 
 #[test]
-fn whoever_has_a_lock_extends_it_up_to_a_week() {
+fn owner_can_extend_lock_up_to_a_week() {
     let mut cluster = running();
     let first = lock(&mut cluster, "anna", "/pay", Some(HOUR_MS)).unwrap();
     cluster.wait(HOUR_MS / 2);
@@ -224,7 +224,7 @@ fn whoever_has_a_lock_extends_it_up_to_a_week() {
 }
 
 #[test]
-fn locks_have_a_bound_in_number_and_length() {
+fn limits_lock_count_and_text_length() {
     let mut cluster = running();
     for n in 0..LOCKS_MAX {
         cluster
@@ -246,7 +246,7 @@ fn locks_have_a_bound_in_number_and_length() {
 }
 
 #[test]
-fn going_back_pins_and_the_next_deploy_is_told() {
+fn rollback_pins_and_blocks_next_deploy() {
     let mut cluster = running();
     let good = cluster.app("/pay/api").current.version;
     cluster.ask_as("ci", put(image(app("/pay/api", 2), "web:2"))).unwrap();
@@ -268,10 +268,10 @@ fn going_back_pins_and_the_next_deploy_is_told() {
     assert_eq!(
         (now.run.image.as_str(), now.instances),
         ("web:1", 5),
-        "how many there are is no part of what was wrong"
+        "a rollback keeps the instance count"
     );
 
-    // Also for whoever has pinned it: CI jobs run in the name of people.
+    // The pin blocks its owner too, because CI jobs run under users' names.
     for who in ["ci", "anna"] {
         let refused = cluster.ask_as(who, put(image(app("/pay/api", 5), "web:3"))).unwrap_err();
         let since = cluster.state.pin(&id("/pay/api")).unwrap().since;
@@ -284,13 +284,13 @@ fn going_back_pins_and_the_next_deploy_is_told() {
         );
     }
     assert!(guard(cluster.ask_as("ci", Command::RemoveApp { app: id("/pay/api"), force: true })).is_some());
-    // What it is stays, how many there are need not.
+    // Scaling and restarting are still allowed.
     assert_eq!(guard(cluster.ask_as("ci", put(app("/pay/api", 3)))), None);
     cluster.settle();
     assert_eq!(guard(cluster.ask_as("ci", Command::RestartApp { app: id("/pay/api"), force: false })), None);
     cluster.settle();
 
-    // Another way back pins anew, and only there.
+    // Another rollback replaces the pin.
     let older = cluster.app("/pay/api").current.version;
     let back = |pin| Command::RestoreApp { app: id("/pay/api"), version: older, pin, force: false };
     cluster.ask_as("ben", back(Some(LockTerms::default()))).unwrap();
@@ -299,7 +299,7 @@ fn going_back_pins_and_the_next_deploy_is_told() {
     cluster.wait(100 * LOCK_MS_MAX);
     assert!(
         guard(cluster.ask_as("ci", put(image(app("/pay/api", 3), "web:3")))).is_some(),
-        "it does not end by itself"
+        "a pin does not expire"
     );
     cluster.ask_as("ci", Command::Unlock { lock: pin.id, broken: None }).unwrap();
     assert_eq!(guard(cluster.ask_as("ci", put(image(app("/pay/api", 3), "web:3")))), None);
@@ -309,7 +309,7 @@ fn going_back_pins_and_the_next_deploy_is_told() {
 }
 
 #[test]
-fn a_pin_goes_with_its_app_and_a_lock_stays_for_who_makes_it_anew() {
+fn pin_is_removed_with_app_but_lock_stays() {
     let mut cluster = running();
     cluster.ask_as("anna", Command::Pin { app: id("/web"), terms: LockTerms::default() }).unwrap();
     lock(&mut cluster, "anna", "/web", None).unwrap();
@@ -322,7 +322,7 @@ fn a_pin_goes_with_its_app_and_a_lock_stays_for_who_makes_it_anew() {
 }
 
 #[test]
-fn what_was_rolled_back_by_itself_is_pinned_where_the_operator_wants_it() {
+fn automatic_rollback_pins_if_configured() {
     for pins in [false, true] {
         let mut cluster = running();
         let settings =

@@ -1,4 +1,4 @@
-//! Jobs run when their schedule or a user says so, and at no other time.
+//! Jobs run only on their schedule or at a user's request.
 
 use crate::job_runs::release_commands::{cluster, deploy, exit, job, n_runs, outcome, scale};
 use crate::support::{id, image};
@@ -56,7 +56,7 @@ fn resuming_rolling_back_and_redeploying_run_no_job() {
 }
 
 #[test]
-fn run_fails_at_once_only_if_it_can_never_start() {
+fn run_fails_immediately_only_if_it_can_never_start() {
     for (message, fails) in [
         (r#"unable to start container process: exec: "migrat": executable file not found in $PATH"#, true),
         (r#"exec: "/etc": permission denied"#, true),

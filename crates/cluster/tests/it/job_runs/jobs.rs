@@ -1,4 +1,4 @@
-//! Jobs: run by deployments and by schedules, never twice at once, and what becomes of who waits for them.
+//! Jobs: runs triggered by deployments and schedules, no overlap, and dependent apps.
 
 use crate::support::{Cluster, app, id, image};
 use cluster::dry_run::evacuation;
@@ -8,7 +8,7 @@ use model::protocol::Seen;
 
 const MINUTE_MS: u64 = 60_000;
 
-/// A job with these labels besides.
+/// Returns a job with these extra labels.
 fn job(name: &str, labels: &[(&str, &str)]) -> AppSpec {
     let mut spec = testing::app(name, 0);
     let labels = labels.iter().chain([&(JOB_LABEL, "true")]);
@@ -16,13 +16,13 @@ fn job(name: &str, labels: &[(&str, &str)]) -> AppSpec {
     spec
 }
 
-/// The one instance that a job has now.
+/// Returns a job's only instance.
 fn instance(cluster: &Cluster, job: &str) -> InstanceId {
     let [one] = cluster.wanted(job)[..] else { panic!("{job} has {}", cluster.picture(job)) };
     one
 }
 
-/// A job's instance runs, and ends with this exit code.
+/// Starts a job's instance and makes it exit with this code.
 fn end(cluster: &mut Cluster, job: &str, exit_code: i64) {
     let one = instance(cluster, job);
     cluster.obey(Health::Healthy);
@@ -32,7 +32,7 @@ fn end(cluster: &mut Cluster, job: &str, exit_code: i64) {
     cluster.obey(Health::Healthy);
 }
 
-/// The runs of a job that have ended, each as `why: how`.
+/// Returns a job's finished runs, each as `cause outcome`.
 fn past(cluster: &Cluster, job: &str) -> Vec<String> {
     let runs = cluster.app(job).runs.as_ref().unwrap();
     let cause = |it: &Run| match it.cause {
@@ -51,15 +51,15 @@ fn outcome(cluster: &Cluster, of: &Applied) -> Option<Outcome> {
 }
 
 #[test]
-fn it_runs_once_for_each_deployment_that_changes_it() {
+fn runs_once_per_deployment_that_changes_it() {
     let mut cluster = Cluster::with_nodes(2);
     let first = cluster.put(job("/migrate", &[])).unwrap();
-    assert_eq!(outcome(&cluster, &first), None, "its deployment waits for its end");
+    assert_eq!(outcome(&cluster, &first), None, "the deployment waits for the run");
     end(&mut cluster, "/migrate", 0);
     assert_eq!(outcome(&cluster, &first), Some(Outcome::Succeeded));
     assert_eq!((cluster.picture("/migrate"), word(&cluster, "/migrate")), (String::new(), "idle"));
 
-    // The same once more, and another label, change nothing that runs.
+    // Neither the same definition nor a label change triggers a run.
     for spec in [job("/migrate", &[]), job("/migrate", &[("team", "pay")])] {
         let applied = cluster.put(spec).unwrap();
         assert_eq!(outcome(&cluster, &applied), Some(Outcome::Succeeded));
@@ -74,7 +74,7 @@ fn it_runs_once_for_each_deployment_that_changes_it() {
 }
 
 #[test]
-fn who_depends_on_it_comes_after_it_or_not_at_all() {
+fn dependents_deploy_only_after_success() {
     let mut cluster = Cluster::with_nodes(2);
     let both = |tag: &str| {
         let (mut api, migrate) = (image(app("/api", 2), tag), image(job("/migrate", &[]), tag));
@@ -90,7 +90,7 @@ fn who_depends_on_it_comes_after_it_or_not_at_all() {
     let second = cluster.ask(both("web:2")).unwrap();
     end(&mut cluster, "/migrate", 3);
     let Some(Outcome::Failed { reason, rolled_back_by: None }) = outcome(&cluster, &second) else {
-        panic!("it goes on without what it needs: {:?}", outcome(&cluster, &second))
+        panic!("the deployment should have failed: {:?}", outcome(&cluster, &second))
     };
     assert_eq!(reason, "run 2 of job /migrate failed: exit code 3");
     cluster.settle();
@@ -101,11 +101,11 @@ fn who_depends_on_it_comes_after_it_or_not_at_all() {
     );
     assert_eq!(word(&cluster, "/migrate"), "failed");
     let failure = &cluster.state.deployment(second.deployment.unwrap()).unwrap().failures[&id("/migrate")];
-    assert_eq!(failure.exit_code, Some(3), "the deployment knows how");
+    assert_eq!(failure.exit_code, Some(3), "the deployment records the exit code");
 }
 
 #[test]
-fn what_it_did_is_not_undone_by_running_what_it_was() {
+fn rollback_does_not_run_previous_version() {
     let mut cluster = Cluster::with_nodes(1);
     let rolled_back = |it: &str| image(job("/migrate", &[(apply::ROLLBACK_LABEL, "true")]), it);
     cluster.put(rolled_back("web:1")).unwrap();
@@ -120,7 +120,7 @@ fn what_it_did_is_not_undone_by_running_what_it_was() {
 }
 
 #[test]
-fn a_schedule_has_it_run_once_each_time() {
+fn schedule_triggers_one_run_each_time() {
     let mut cluster = Cluster::with_nodes(2);
     let applied = cluster.put(job("/tidy", &[(SCHEDULE_LABEL, "*/10 * * * *")])).unwrap();
     assert_eq!(outcome(&cluster, &applied), Some(Outcome::Succeeded), "it does not run now");
@@ -130,7 +130,7 @@ fn a_schedule_has_it_run_once_each_time() {
     cluster.wait(MINUTE_MS);
     assert_eq!(cluster.picture("/tidy"), "1 new staging");
 
-    // Other leaders know what was begun.
+    // New leaders know about the run in progress.
     for _ in 0..3 {
         cluster = Cluster::going_on(cluster.state);
     }
@@ -138,12 +138,12 @@ fn a_schedule_has_it_run_once_each_time() {
     cluster.wait(MINUTE_MS);
     assert_eq!(past(&cluster, "/tidy"), ["scheduled succeeded"]);
 
-    // Nobody led when it was time.
+    // There was no leader at the scheduled time.
     cluster.now += 9 * MINUTE_MS + 2_000;
     cluster = Cluster::going_on(cluster.state.clone()).at(cluster.now);
     cluster.obey(Health::Healthy);
 
-    // While one is under way no other begins; and another definition waits for the next time.
+    // Runs do not overlap, and a new definition applies from the next run.
     cluster.wait(10 * MINUTE_MS);
     let one = instance(&cluster, "/tidy");
     cluster.put(image(job("/tidy", &[(SCHEDULE_LABEL, "*/10 * * * *")]), "web:2")).unwrap();
@@ -153,12 +153,12 @@ fn a_schedule_has_it_run_once_each_time() {
     assert_eq!(past(&cluster, "/tidy"), ["scheduled succeeded", "scheduled skipped", "scheduled failed"]);
     assert_eq!((cluster.picture("/tidy"), word(&cluster, "/tidy")), (String::new(), "failed"));
 
-    // Somebody has it run now.
+    // A user triggers a run.
     let by_hand = cluster.ask(Command::RestartApp { app: id("/tidy"), force: false }).unwrap();
     end(&mut cluster, "/tidy", 0);
     assert_eq!(outcome(&cluster, &by_hand), Some(Outcome::Succeeded));
 
-    // Suspended, it is never time.
+    // A suspended job never runs.
     let scaling = Scaling { app: id("/tidy"), instances: 0, expect: Expect::Any };
     cluster.ask(Command::ScaleApps { apps: vec![scaling], force: false }).unwrap();
     cluster.wait(60 * MINUTE_MS);
@@ -166,38 +166,38 @@ fn a_schedule_has_it_run_once_each_time() {
 }
 
 #[test]
-fn it_is_tried_as_often_as_it_says_and_never_twice_at_once() {
+fn retries_up_to_limit_without_overlap() {
     let mut cluster = Cluster::with_nodes(2);
     let applied = cluster.put(job("/load", &[(ATTEMPTS_LABEL, "3"), (TIMEOUT_LABEL, "600")])).unwrap();
     end(&mut cluster, "/load", 1);
     assert_eq!((cluster.picture("/load"), word(&cluster, "/load")), (String::new(), "delayed"));
     cluster.wait(MINUTE_MS);
 
-    // What could not be started has done nothing, and does not count.
+    // An attempt that never started does not count.
     let one = instance(&cluster, "/load");
     let end_of = |kind| End { kind, exit_code: None, message: "no such image".to_owned() };
     cluster.see(one, Seen::Ended(end_of(EndKind::NotStarted)));
     cluster.obey(Health::Healthy);
     cluster.wait(MINUTE_MS);
 
-    // It takes too long: it has ended before another begins.
+    // An attempt that times out is stopped before the next begins.
     cluster.obey(Health::Healthy);
     cluster.wait(600_000);
     assert_eq!(cluster.picture("/load"), "1 new stopping");
     cluster.obey(Health::Healthy);
     cluster.wait(MINUTE_MS);
 
-    // Its node is lost: nobody knows whether it ended, and that was the last try.
+    // The node is lost during the last attempt, so its result is unknown.
     let node = cluster.state.instance(instance(&cluster, "/load")).unwrap().node.clone();
     cluster.obey(Health::Healthy);
     cluster.ask(Command::Lose { node }).unwrap();
-    let Some(Outcome::Failed { reason, .. }) = outcome(&cluster, &applied) else { panic!("it is still tried") };
+    let Some(Outcome::Failed { reason, .. }) = outcome(&cluster, &applied) else { panic!("the deployment should have failed") };
     assert!(reason.starts_with("run 1 of job /load failed: node n"), "{reason}");
     assert_eq!((cluster.wanted("/load"), past(&cluster, "/load")), (Vec::new(), vec!["deployed failed".to_owned()]));
 }
 
 #[test]
-fn it_runs_for_longer_than_a_deployment_may_stand_still() {
+fn run_may_outlast_deployment_deadline() {
     let mut cluster = Cluster::with_nodes(1);
     let applied = cluster.put(job("/import", &[(apply::DEADLINE_LABEL, "60")])).unwrap();
     cluster.obey(Health::Healthy);
@@ -206,17 +206,17 @@ fn it_runs_for_longer_than_a_deployment_may_stand_still() {
     end(&mut cluster, "/import", 0);
     assert_eq!(outcome(&cluster, &applied), Some(Outcome::Succeeded));
 
-    // One that cannot be placed is given up as any other.
+    // A job that cannot be placed fails at the deadline like any app.
     let mut huge = job("/huge", &[(apply::DEADLINE_LABEL, "60")]);
     huge.run.resources.cpu_milli = 1_000_000;
     let applied = cluster.put(huge).unwrap();
     cluster.wait(2 * MINUTE_MS);
     assert!(matches!(outcome(&cluster, &applied), Some(Outcome::Failed { .. })));
-    assert!(cluster.app("/huge").run().is_none(), "and is not run later, when nobody waits for it");
+    assert!(cluster.app("/huge").run().is_none(), "it does not run after its deployment has failed");
 }
 
 #[test]
-fn whoever_kills_it_or_its_deployment_ends_the_run() {
+fn kill_or_cancel_stops_the_run() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(job("/a", &[])).unwrap();
     let kill = |it| Command::Kill { instances: vec![it], scale: false, force: false, wipe: false };
@@ -232,12 +232,12 @@ fn whoever_kills_it_or_its_deployment_ends_the_run() {
     cluster.settle();
     assert_eq!((cluster.picture("/a"), past(&cluster, "/a")), (String::new(), vec!["deployed stopped".to_owned(); 2]));
 
-    // Another one takes its place.
+    // A forced restart replaces the run.
     cluster.ask(Command::RestartApp { app: id("/a"), force: false }).unwrap();
     cluster.obey(Health::Healthy);
     let before = instance(&cluster, "/a");
     let restart = cluster.ask(Command::RestartApp { app: id("/a"), force: true }).unwrap();
-    assert_eq!(cluster.picture("/a"), "1 new stopping", "the one before ends first");
+    assert_eq!(cluster.picture("/a"), "1 new stopping", "the previous run stops first");
     cluster.obey(Health::Healthy);
     assert_ne!(instance(&cluster, "/a"), before);
     end(&mut cluster, "/a", 0);
@@ -245,7 +245,7 @@ fn whoever_kills_it_or_its_deployment_ends_the_run() {
 }
 
 #[test]
-fn an_app_becomes_a_job_and_a_job_an_app() {
+fn converts_between_app_and_job() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 3)).unwrap();
     cluster.settle();
@@ -259,7 +259,7 @@ fn an_app_becomes_a_job_and_a_job_an_app() {
     assert_eq!(cluster.picture("/web"), "3 new healthy");
     assert_eq!(word(&cluster, "/web"), "running");
 
-    // It stops being a job in the middle of a run: when it is one again, nobody goes on with that.
+    // A run that is interrupted by conversion to an app is not resumed later.
     cluster.put(image(job("/web", &[]), "web:2")).unwrap();
     cluster.settle();
     assert!(cluster.app("/web").run().is_some());
@@ -271,7 +271,7 @@ fn an_app_becomes_a_job_and_a_job_an_app() {
 }
 
 #[test]
-fn a_drained_node_is_left_when_it_has_ended() {
+fn drain_waits_for_job_to_finish() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(job("/import", &[])).unwrap();
     cluster.obey(Health::Healthy);
@@ -288,12 +288,12 @@ fn a_drained_node_is_left_when_it_has_ended() {
 }
 
 #[test]
-fn it_stays_alone_when_its_group_is_scaled() {
+fn group_scaling_skips_jobs() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(job("/pay/tidy", &[])).unwrap();
     end(&mut cluster, "/pay/tidy", 0);
     let twice = || Command::ScaleGroup { group: PathId::parse("/pay").unwrap(), factor_ppm: 2_000_000, force: true };
-    // What an earlier program wrote is read as that one read it.
+    // Entries of older format versions keep their old meaning.
     for (level, expect) in [(6, 2), (7, 1)] {
         cluster.ask(Command::Raise { level }).unwrap();
         cluster.ask(twice()).unwrap();

@@ -1,4 +1,4 @@
-//! Nodes that are closed, and emptied.
+//! Cordoning and draining nodes.
 
 use crate::support::*;
 use cluster::dry_run::evacuation::{Evacuation, Why, evacuate};
@@ -20,11 +20,11 @@ fn open(cluster: &mut Cluster, node: &str) -> Result<Applied, Rejected> {
 fn foreseen(cluster: &Cluster, node: &str) -> Evacuation {
     let before = cluster.state.clone();
     let seen = evacuate(&cluster.state, &NodeId::new(node), Moment(cluster.now)).unwrap();
-    assert_eq!(cluster.state, before, "nothing changes");
+    assert_eq!(cluster.state, before, "the dry run changes nothing");
     seen
 }
 
-/// How many instances of an app that shall run are on each node.
+/// Counts an app's desired instances per node.
 fn places(cluster: &Cluster, app: &str) -> BTreeMap<String, u32> {
     let mut places = BTreeMap::new();
     for it in cluster.wanted(app) {
@@ -33,7 +33,7 @@ fn places(cluster: &Cluster, app: &str) -> BTreeMap<String, u32> {
     places
 }
 
-/// One agent does one thing that is asked of it; whether there was any.
+/// Completes one pending agent action. Returns false if there is none.
 fn one_step(cluster: &mut Cluster) -> bool {
     let todo = cluster.state.instances().find(|it| it.goal != Goal::Run || it.condition == Condition::Staging).cloned();
     let Some(todo) = todo else { return false };
@@ -44,8 +44,8 @@ fn one_step(cluster: &mut Cluster) -> bool {
 }
 
 #[test]
-fn the_instances_of_a_drained_node_move_and_no_app_falls_below_its_floor() {
-    // Minimum health and over-capacity in percent; so many of 8 must serve at each moment, and so many may exist.
+fn drain_moves_instances_within_upgrade_limits() {
+    // Columns: minimum health and over-capacity in percent, then the minimum healthy and maximum total of 8 instances.
     for (min_health, max_over, floor, most) in
         [(100, 100, 8, 16), (100, 0, 8, 9), (50, 25, 8, 10), (50, 0, 4, 8), (0, 0, 0, 8), (0, 100, 8, 16)]
     {
@@ -71,20 +71,20 @@ fn the_instances_of_a_drained_node_move_and_no_app_falls_below_its_floor() {
         let came = after.iter().map(|(node, n)| (NodeId::new(node), n - before.get(node).copied().unwrap_or(0)));
         let came: BTreeMap<NodeId, u32> = came.filter(|(_, n)| *n > 0).collect();
         if floor == 8 {
-            assert_eq!(seen.moves[&id("/web")], came, "they go where it was said");
+            assert_eq!(seen.moves[&id("/web")], came, "they move where the dry run predicted");
         }
         assert!(!cluster.is_deploying() && foreseen(&cluster, "n1") == Evacuation::default());
     }
 }
 
 #[test]
-fn what_cannot_move_stays_with_its_reason_and_what_would_help() {
+fn unmovable_instances_stay_with_reason_and_suggestions() {
     let mut cluster = Cluster::with_nodes(2);
     let volume = PersistentVolume { container_path: "data".to_owned(), size_mib: 100, mode: VolumeMode::Rw };
     let mut db = constrained(app("/db", 1), &[("hostname", Operator::Like, Some("n1"))]);
     db.run.volumes = vec![Volume::Persistent(volume)];
     db.policy.upgrade = UpgradeStrategy { min_health_ppm: 0, max_over_ppm: 0 };
-    // Where no more may exist than are wanted, none is ended that would find no other place.
+    // Without over-capacity, an instance stops only if its replacement can be placed.
     let large = |name: &str, over: u32| {
         let mut spec = upgrade(app(name, 2), 50, over);
         spec.run.resources.memory_bytes = 1_000 * MIB;
@@ -111,8 +111,8 @@ fn what_cannot_move_stays_with_its_reason_and_what_would_help() {
         assert_eq!(places(&cluster, app)["n1"], 1, "{app}");
     }
     assert_eq!(places(&cluster, "/small"), BTreeMap::from([("n2".to_owned(), 2)]));
-    assert_eq!(foreseen(&cluster, "n1").stays.len(), 3, "it can be asked again");
-    // There is a place now.
+    assert_eq!(foreseen(&cluster, "n1").stays.len(), 3, "the dry run also works during a drain");
+    // Add capacity.
     cluster.register("n3", &[("rack", "a")]).unwrap();
     cluster.settle();
     assert_eq!(places(&cluster, "/large").get("n1"), None);
@@ -120,7 +120,7 @@ fn what_cannot_move_stays_with_its_reason_and_what_would_help() {
 }
 
 #[test]
-fn a_cordoned_node_keeps_what_it_has_takes_nothing_and_opens_by_itself() {
+fn cordoned_node_keeps_instances_accepts_none_and_expires() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
@@ -128,7 +128,7 @@ fn a_cordoned_node_keeps_what_it_has_takes_nothing_and_opens_by_itself() {
     cluster.put(app("/web", 6)).unwrap();
     cluster.settle();
     assert_eq!(places(&cluster, "/web"), BTreeMap::from([("n1".to_owned(), 1), ("n2".to_owned(), 5)]));
-    // It is so also for an agent that comes back.
+    // The cordon survives a reconnect.
     cluster.ask(Command::Lose { node: NodeId::new("n1") }).unwrap();
     cluster.register("n1", &[("rack", "a")]).unwrap();
     cluster.put(app("/web", 7)).unwrap();
@@ -149,7 +149,7 @@ fn a_cordoned_node_keeps_what_it_has_takes_nothing_and_opens_by_itself() {
 }
 
 #[test]
-fn a_drain_can_be_cancelled_and_does_not_hold_up_a_deployment() {
+fn drain_can_be_cancelled_and_does_not_block_deployments() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 4)).unwrap();
     cluster.settle();
@@ -157,14 +157,14 @@ fn a_drain_can_be_cancelled_and_does_not_hold_up_a_deployment() {
     open(&mut cluster, "n1").unwrap();
     cluster.settle();
     assert_eq!(cluster.picture("/web"), "4 new healthy");
-    assert!(places(&cluster, "/web")["n1"] > 0, "those that have no successor yet stay");
+    assert!(places(&cluster, "/web")["n1"] > 0, "instances without a replacement stay");
 
     close(&mut cluster, "n1", true, None);
     cluster.put(image(app("/web", 4), "web:2")).unwrap();
     cluster.settle();
     assert_eq!((cluster.picture("/web"), cluster.is_deploying()), ("4 new healthy".to_owned(), false));
     assert_eq!(places(&cluster, "/web"), BTreeMap::from([("n2".to_owned(), 4)]));
-    // Nothing takes them from the only node that is left, and a deployment ends all the same.
+    // Instances stay on the last node, and a deployment still finishes.
     close(&mut cluster, "n2", true, None);
     cluster.ask(Command::ScaleApps { apps: Vec::new(), force: false }).ok();
     cluster.settle();

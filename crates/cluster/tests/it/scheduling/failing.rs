@@ -1,4 +1,4 @@
-//! Instances that crash, nodes that are lost and come back, agents that err.
+//! Instance crashes, node loss and recovery, and invalid agent reports.
 
 use crate::support::{Cluster, app, constrained, id, image, node};
 use cluster::scheduling::explain;
@@ -7,14 +7,14 @@ use cluster::*;
 use model::protocol::{Observation, Seen};
 
 #[test]
-fn a_crashed_instance_is_replaced_and_remembered() {
+fn crashed_instance_is_replaced_and_recorded() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
     cluster.wait(5_000);
     let victim = cluster.wanted("/web")[0];
     cluster.crash(victim);
-    assert_eq!(cluster.picture("/web"), "1 new healthy, 1 new staging, 1 new stopping", "it lived long: at once");
+    assert_eq!(cluster.picture("/web"), "1 new healthy, 1 new staging, 1 new stopping", "a long-lived instance is replaced immediately");
     let failure = cluster.app("/web").last_failure.clone().unwrap();
     assert_eq!((failure.instance, failure.kind, &*failure.message), (victim, EndKind::Failed, "exit code 1"));
     cluster.settle();
@@ -22,7 +22,7 @@ fn a_crashed_instance_is_replaced_and_remembered() {
 }
 
 #[test]
-fn launches_of_a_crashing_app_wait_longer_and_longer() {
+fn crashing_app_backs_off() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(app("/web", 1)).unwrap();
     let mut delays = Vec::new();
@@ -48,18 +48,18 @@ fn launches_of_a_crashing_app_wait_longer_and_longer() {
 }
 
 #[test]
-fn many_that_end_at_once_delay_an_app_like_one() {
+fn simultaneous_exits_count_as_one_failure() {
     for (level, failures) in [(3, 20), (level::LEVEL, 1)] {
         let mut cluster = Cluster::with_nodes(2);
         let _ = cluster.ask(Command::Raise { level });
         cluster.put(app("/web", 20)).unwrap();
         cluster.settle();
         cluster.wait(20_000);
-        // As when an engine ends, and takes all with it.
+        // As when the Docker daemon stops.
         cluster.wanted("/web").into_iter().for_each(|it| cluster.crash(it));
         assert_eq!(cluster.app("/web").backoff.failures, failures, "level {level}");
     }
-    // Those that end at each try are counted one by one: there the delay holds back many starts.
+    // Instances that fail on every launch count individually, so that the backoff holds back many starts.
     let mut cluster = Cluster::with_nodes(2);
     let _ = cluster.ask(Command::Raise { level: level::LEVEL });
     cluster.put(app("/web", 5)).unwrap();
@@ -69,7 +69,7 @@ fn many_that_end_at_once_delay_an_app_like_one() {
 }
 
 #[test]
-fn power_cuts_in_a_row_do_not_delay_an_app() {
+fn repeated_power_cuts_cause_no_backoff() {
     let after_cuts = |level, life_ms| {
         let mut cluster = Cluster::with_nodes(2);
         let _ = cluster.ask(Command::Raise { level });
@@ -86,16 +86,16 @@ fn power_cuts_in_a_row_do_not_delay_an_app() {
             }
             cluster.obey(Health::Healthy);
         }
-        assert!(cluster.app("/web").last_failure.is_some(), "it is told all the same");
+        assert!(cluster.app("/web").last_failure.is_some(), "the failure is still recorded");
         cluster.app("/web").backoff.failures
     };
     assert_eq!(after_cuts(level::LEVEL, 9_000), 0);
-    assert!(after_cuts(9, 9_000) >= 5, "as members of earlier versions count them");
-    assert!(after_cuts(level::LEVEL, 0) >= 5, "who is gone at each start is held back");
+    assert!(after_cuts(9, 9_000) >= 5, "older format versions count them");
+    assert!(after_cuts(level::LEVEL, 0) >= 5, "an instance that vanishes right after each start backs off");
 }
 
 #[test]
-fn a_new_version_does_not_wait_for_the_old_ones_failures() {
+fn new_version_resets_backoff() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(app("/web", 1)).unwrap();
     for _ in 0..3 {
@@ -114,7 +114,7 @@ fn a_new_version_does_not_wait_for_the_old_ones_failures() {
 }
 
 #[test]
-fn an_instance_that_fails_its_checks_too_often_is_replaced() {
+fn replaces_instance_after_too_many_check_failures() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
@@ -136,7 +136,7 @@ fn an_instance_that_fails_its_checks_too_often_is_replaced() {
 }
 
 #[test]
-fn a_lost_node_costs_exactly_its_own_instances() {
+fn node_loss_replaces_only_its_instances() {
     let mut cluster = Cluster::with_nodes(3);
     cluster.put(app("/web", 6)).unwrap();
     cluster.settle();
@@ -152,11 +152,11 @@ fn a_lost_node_costs_exactly_its_own_instances() {
     assert_eq!(after.len(), 6);
     assert_eq!(after.iter().filter(|it| before.contains(it)).count(), 4, "nothing else moved");
 
-    // The lost node's instances hold their room until its agent confirms that they are gone.
+    // The lost node's instances keep their resources until its agent confirms their removal.
     assert_eq!(on_n1(&cluster).iter().filter(|it| it.1 == Goal::Stop(StopReason::Lost)).count(), 2);
     cluster.register("n1", &[("rack", "a")]).unwrap();
     cluster.settle();
-    assert_eq!((on_n1(&cluster).len(), cluster.wanted("/web") == after), (0, true), "no storm at its return");
+    assert_eq!((on_n1(&cluster).len(), cluster.wanted("/web") == after), (0, true), "nothing moves when it returns");
 }
 
 #[test]
@@ -194,7 +194,7 @@ fn an_app_can_be_deleted_while_its_node_is_lost() {
 }
 
 #[test]
-fn conditions_never_go_back() {
+fn instance_conditions_never_regress() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(app("/web", 1)).unwrap();
     cluster.settle();
@@ -212,7 +212,7 @@ fn conditions_never_go_back() {
 }
 
 #[test]
-fn an_agent_speaks_for_its_own_instances_only() {
+fn agent_can_report_only_its_own_instances() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
@@ -230,7 +230,7 @@ fn an_agent_speaks_for_its_own_instances_only() {
 }
 
 #[test]
-fn a_lost_nodes_agent_must_register_before_it_reports() {
+fn lost_node_must_register_before_reporting() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.ask(Command::Lose { node: NodeId::new("n1") }).unwrap();
     let report = Command::Report { node: NodeId::new("n1"), observations: Vec::new(), destroyed: Vec::new() };
@@ -238,7 +238,7 @@ fn a_lost_nodes_agent_must_register_before_it_reports() {
 }
 
 #[test]
-fn only_a_lost_node_can_be_forgotten() {
+fn only_lost_nodes_can_be_removed() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
@@ -275,7 +275,7 @@ fn nothing_is_placed_on_a_degraded_node() {
 }
 
 #[test]
-fn silence_costs_a_node_its_place_but_never_most_of_the_cluster() {
+fn heartbeat_timeout_never_loses_most_nodes_at_once() {
     let cluster = Cluster::with_nodes(5);
     let names: Vec<NodeId> = cluster.state.nodes().map(|it| it.id().clone()).collect();
     let mut liveness = liveness::Liveness::new(&cluster.state, 10_000, 7_000, Timestamp(0), Moment(0));
@@ -291,12 +291,12 @@ fn silence_costs_a_node_its_place_but_never_most_of_the_cluster() {
     };
     assert_eq!(lost(&[0, 1, 2, 3], 0, 10_000), [], "a new leader waits");
     assert_eq!(lost(&[0, 1, 2, 3], 10_000, 11_000), [names[4].clone()]);
-    assert_eq!(lost(&[0, 1], 11_000, 30_000), [], "three of five at once: the leader may be the one who is cut off");
-    assert_eq!(lost(&[0, 1, 2, 3], 100_000, 100_500), [], "after a pause of its own it forgives");
+    assert_eq!(lost(&[0, 1], 11_000, 30_000), [], "three of five at once: the leader may be the one that is partitioned");
+    assert_eq!(lost(&[0, 1, 2, 3], 100_000, 100_500), [], "timers restart after the leader itself stalls");
 }
 
 #[test]
-fn whatever_is_set_a_new_leader_gives_every_node_the_time_to_find_it() {
+fn new_leader_gives_every_node_a_grace_period() {
     let cluster = Cluster::with_nodes(3);
     let names: Vec<NodeId> = cluster.state.nodes().map(|it| it.id().clone()).collect();
     let mut liveness = liveness::Liveness::new(&cluster.state, 2_000, 5_000, Timestamp(0), Moment(0));
@@ -307,15 +307,15 @@ fn whatever_is_set_a_new_leader_gives_every_node_the_time_to_find_it() {
         if now == 1_000 {
             liveness.hear(names[1].clone(), Timestamp(now));
         }
-        // Who was heard by this leader knows where it is, and may be silent as long as ever.
+        // A node that has reached this leader gets only the normal timeout.
         let expect = if now >= 3_000 { &names[1..2] } else { &[] };
         assert_eq!(liveness.lost(&cluster.state, Timestamp(now)), expect, "at {now}");
     }
-    assert_eq!(liveness.lost(&cluster.state, Timestamp(5_000)), names[1..], "and then it is over");
+    assert_eq!(liveness.lost(&cluster.state, Timestamp(5_000)), names[1..], "the grace period has ended");
 }
 
 #[test]
-fn what_was_silent_with_the_leader_before_is_given_up_sooner_unless_it_is_heard_of() {
+fn suspected_nodes_are_lost_sooner_unless_they_heartbeat() {
     let cluster = Cluster::with_nodes(3);
     let names: Vec<NodeId> = cluster.state.nodes().map(|it| it.id().clone()).collect();
     let mut liveness = liveness::Liveness::new(&cluster.state, 2_500, 3_000, Timestamp(0), Moment(0));
@@ -331,12 +331,12 @@ fn what_was_silent_with_the_leader_before_is_given_up_sooner_unless_it_is_heard_
         assert_eq!(liveness.lost(&cluster.state, Timestamp(now)), expect, "at {now}");
     }
     assert_eq!(liveness.lost(&cluster.state, Timestamp(3_000)), names);
-    // Its own pause was as long for them.
+    // The leader's own stall extends their deadlines too.
     assert_eq!(liveness.lost(&cluster.state, Timestamp(5_000)), []);
 }
 
 #[test]
-fn a_short_pause_of_the_leader_costs_no_node_where_little_silence_is_allowed() {
+fn short_leader_stall_loses_no_nodes() {
     let cluster = Cluster::with_nodes(3);
     let names: Vec<NodeId> = cluster.state.nodes().map(|it| it.id().clone()).collect();
     let mut liveness = liveness::Liveness::new(&cluster.state, 2_000, 3_000, Timestamp(0), Moment(0));
@@ -346,13 +346,13 @@ fn a_short_pause_of_the_leader_costs_no_node_where_little_silence_is_allowed() {
         }
         assert_eq!(liveness.lost(&cluster.state, Timestamp(now)), []);
     }
-    // What came in the meantime is not read yet.
+    // Heartbeats from the stall have not been read yet.
     assert_eq!(liveness.lost(&cluster.state, Timestamp(11_900)), []);
     assert_eq!(liveness.lost(&cluster.state, Timestamp(12_000)), []);
 }
 
 #[test]
-fn instances_of_a_lost_node_that_nobody_could_replace_go_on_at_its_return() {
+fn unreplaced_instances_resume_when_their_node_returns() {
     let mut cluster = Cluster::with_nodes(2);
     let mut spec = app("/web", 4);
     spec.run.resources.cpu_milli = 1_500;
@@ -361,10 +361,10 @@ fn instances_of_a_lost_node_that_nobody_could_replace_go_on_at_its_return() {
     let before = cluster.wanted("/web");
     cluster.ask(Command::Lose { node: NodeId::new("n2") }).unwrap();
     cluster.wait(3_600_000);
-    assert_eq!(cluster.wanted("/web"), before, "there is no room for others");
-    let waiting = explain::app(&cluster.state, cluster.app("/web"), Moment(cluster.now)).expect("it says so");
+    assert_eq!(cluster.wanted("/web"), before, "there is no capacity for replacements");
+    let waiting = explain::app(&cluster.state, cluster.app("/web"), Moment(cluster.now)).expect("the wait is explained");
     assert_eq!(waiting.count, 2);
-    // Room for one of the two.
+    // Capacity for one of the two.
     let mut third = node("n3", &[]);
     third.capacity.cpu_milli = 2_000;
     cluster.ask(Command::Register { node: third }).unwrap();
@@ -373,12 +373,12 @@ fn instances_of_a_lost_node_that_nobody_could_replace_go_on_at_its_return() {
     assert_eq!((cluster.wanted("/web").len(), kept(&cluster)), (4, 3));
     cluster.register("n2", &[("rack", "b")]).unwrap();
     cluster.settle();
-    assert_eq!((cluster.wanted("/web").len(), kept(&cluster)), (4, 3), "only who was replaced ended");
+    assert_eq!((cluster.wanted("/web").len(), kept(&cluster)), (4, 3), "only the replaced instance stopped");
     assert_eq!(cluster.picture("/web"), "4 new healthy");
 }
 
 #[test]
-fn a_lost_instance_does_not_keep_its_successor_away() {
+fn lost_instance_does_not_block_its_replacement() {
     for (field, operator, value) in
         [("rack", Operator::Unique, None), ("rack", Operator::MaxPer, Some("1")), ("hostname", Operator::Cluster, None)]
     {
@@ -389,7 +389,7 @@ fn a_lost_instance_does_not_keep_its_successor_away() {
         let node = cluster.state.instance(cluster.wanted("/web")[0]).unwrap().node.clone();
         let rack_a = cluster.state.node(&node).unwrap().field("rack") == Some("a");
         if !rack_a && operator != Operator::Cluster {
-            // The other one stands in the rack that has two nodes.
+            // The other instance is in the rack with two nodes.
             let other = cluster.state.instance(cluster.wanted("/web")[1]).unwrap().node.clone();
             cluster.ask(Command::Lose { node: other }).unwrap();
         } else {
@@ -401,13 +401,13 @@ fn a_lost_instance_does_not_keep_its_successor_away() {
 }
 
 #[test]
-fn a_lost_nodes_instances_are_given_up_as_the_app_says_now() {
+fn lost_instances_follow_current_unreachable_strategy() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
     let before = cluster.wanted("/web");
     cluster.apply(Command::Lose { node: NodeId::new("n2") }).unwrap();
-    // A plan that was made before the app was told to wait.
+    // A plan made before the strategy changed.
     let on_n2 = |it: &&InstanceId| cluster.state.instance(**it).unwrap().node == NodeId::new("n2");
     let late = Step::Stop { instance: *before.iter().find(on_n2).unwrap(), reason: StopReason::Lost };
     let mut patient = app("/web", 2);
@@ -419,7 +419,7 @@ fn a_lost_nodes_instances_are_given_up_as_the_app_says_now() {
 }
 
 #[test]
-fn a_new_definition_ends_the_launch_delay_and_a_new_number_does_not() {
+fn definition_change_resets_backoff_but_scaling_does_not() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 1)).unwrap();
     cluster.settle();

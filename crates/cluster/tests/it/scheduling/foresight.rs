@@ -1,4 +1,4 @@
-//! What is said of a change is what comes of it.
+//! A dry run predicts what the real change does.
 
 use crate::support::{Cluster, app, id, image, upgrade};
 use cluster::dry_run::foresight::{Foreseen, Foresight, Warning, foresee};
@@ -11,17 +11,17 @@ fn put(spec: AppSpec) -> Command {
 fn ask(cluster: &Cluster, command: Command) -> Foresight {
     let before = cluster.state.clone();
     let seen = foresee(&cluster.state, Principal::at("10.0.0.1"), command, Moment(cluster.now)).unwrap();
-    assert_eq!(cluster.state, before, "nothing changes");
+    assert_eq!(cluster.state, before, "the dry run changes nothing");
     seen
 }
 
-/// So many are started, ended and kept, and so many at once.
+/// Returns the numbers of instances started, stopped and kept, and the batch size.
 fn figures(it: &Foreseen) -> (u32, u32, u32, u32) {
     (it.starts.values().sum(), it.ends, it.stays, it.at_once)
 }
 
 #[test]
-fn what_is_there_already_is_said_to_be_unchanged() {
+fn identical_definition_is_unchanged() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
@@ -29,7 +29,7 @@ fn what_is_there_already_is_said_to_be_unchanged() {
 }
 
 #[test]
-fn an_update_is_played_as_it_will_be() {
+fn dry_run_matches_real_update() {
     for (min_health, max_over, at_once) in [(100, 50, 2), (50, 0, 2), (0, 0, 4), (100, 100, 4)] {
         let mut cluster = Cluster::with_nodes(4);
         cluster.put(upgrade(app("/web", 4), min_health, max_over)).unwrap();
@@ -50,12 +50,12 @@ fn an_update_is_played_as_it_will_be() {
         for it in cluster.wanted("/web") {
             *on.entry(cluster.state.instance(it).unwrap().node.clone()).or_insert(0) += 1;
         }
-        assert_eq!(seen.apps[0].starts, on, "they go where it was said");
+        assert_eq!(seen.apps[0].starts, on, "they start where the dry run predicted");
     }
 }
 
 #[test]
-fn what_will_wait_is_said_with_its_reason() {
+fn reports_what_would_wait_and_why() {
     let mut cluster = Cluster::with_nodes(2);
     let mut large = app("/large", 3);
     large.run.resources.memory_bytes = 5 << 30;
@@ -67,7 +67,7 @@ fn what_will_wait_is_said_with_its_reason() {
         seen.waiting
     );
 
-    // One that must not miss an instance, and has no room for one more.
+    // An app that must keep all instances healthy, with no capacity for one more.
     large.instances = 2;
     cluster.put(large.clone()).unwrap();
     cluster.settle();
@@ -79,7 +79,7 @@ fn what_will_wait_is_said_with_its_reason() {
 }
 
 #[test]
-fn turns_scaling_and_removals_are_foreseen() {
+fn predicts_order_scaling_and_removal() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/pay/db", 1)).unwrap();
     cluster.settle();
@@ -100,7 +100,7 @@ fn turns_scaling_and_removals_are_foreseen() {
 }
 
 #[test]
-fn what_is_odd_is_said() {
+fn warns_about_risky_definitions() {
     let cluster = Cluster::with_nodes(1);
     let odd = |spec: AppSpec| ask(&cluster, put(spec)).apps[0].warnings.clone();
     let mutable = |image: &str| Warning::MutableImage { image: image.to_owned() };

@@ -1,4 +1,4 @@
-//! What the scheduler learns of nodes on which nothing starts, and of apps that start nowhere.
+//! How the scheduler reacts to nodes that start nothing, and to apps that start nowhere.
 
 use crate::support::*;
 use cluster::scheduling::explain;
@@ -6,7 +6,7 @@ use cluster::state::level;
 use cluster::*;
 use model::protocol::Seen;
 
-/// All agents obey once, and two seconds pass. On some nodes nothing starts, and some apps start nowhere.
+/// Lets all agents act once, then advances two seconds. Starts fail on `bad` nodes and for `broken` apps.
 fn turn(cluster: &mut Cluster, bad: &[&str], broken: &[&str]) {
     for it in cluster.state.instances().cloned().collect::<Vec<_>>() {
         let fails = bad.contains(&it.node.as_str()) || broken.contains(&it.app.as_str());
@@ -36,17 +36,17 @@ fn degraded(cluster: &Cluster) -> Vec<&str> {
 }
 
 #[test]
-fn an_app_is_not_stuck_while_a_good_node_has_room() {
+fn app_moves_to_working_nodes() {
     let mut cluster = Cluster::with_nodes(4);
     cluster.put(app("/web", 4)).unwrap();
     turns(&mut cluster, 4, &["n1", "n2"], &[]);
     assert_eq!(cluster.picture("/web"), "4 new healthy");
     assert!(!cluster.is_deploying());
-    assert_eq!(degraded(&cluster), [""; 0], "one app alone may have something that others have not");
+    assert_eq!(degraded(&cluster), [""; 0], "one app's failures do not prove that a node is faulty");
 }
 
 #[test]
-fn an_app_that_waits_for_long_after_a_failure_does_not_come_to_the_same_node_again() {
+fn app_avoids_failed_node_after_long_backoff() {
     let mut cluster = Cluster::with_nodes(2);
     let mut spec = app("/web", 2);
     (spec.policy.backoff_ms, spec.policy.backoff_max_ms) = (300_000, 300_000);
@@ -58,11 +58,11 @@ fn an_app_that_waits_for_long_after_a_failure_does_not_come_to_the_same_node_aga
         "one has failed, and is not replaced yet"
     );
     cluster.wait(300_000);
-    assert_eq!(on(&cluster, "/web", "n2"), 2, "there is less on the other one, but nothing starts there");
+    assert_eq!(on(&cluster, "/web", "n2"), 2, "the other node is emptier, but starts fail there");
 }
 
 #[test]
-fn who_never_became_healthy_is_replaced_on_another_node_and_his_own_is_not_blamed() {
+fn never_healthy_instance_is_replaced_elsewhere_without_blaming_node() {
     let (never, once) = (None, Some(Timestamp(1)));
     for (level, first_success, n_there) in [(level::LEVEL, never, 0), (level::LEVEL, once, 1), (7, never, 1)] {
         let mut cluster = Cluster::with_nodes(3);
@@ -84,7 +84,7 @@ fn who_never_became_healthy_is_replaced_on_another_node_and_his_own_is_not_blame
 }
 
 #[test]
-fn a_node_on_which_nothing_starts_rests_and_is_tried_with_one_instance() {
+fn failing_node_cools_down_and_is_probed_with_one_instance() {
     let mut cluster = Cluster::with_nodes(3);
     for app_name in ["/a", "/b", "/c"] {
         cluster.put(app(app_name, 3)).unwrap();
@@ -99,7 +99,7 @@ fn a_node_on_which_nothing_starts_rests_and_is_tried_with_one_instance() {
     );
 
     cluster.put(app("/d", 3)).unwrap();
-    assert_eq!(on(&cluster, "/d", "n1"), 0, "it gets nothing new");
+    assert_eq!(on(&cluster, "/d", "n1"), 0, "it gets no new instances");
     let told = {
         let mut huge = app("/huge", 1);
         huge.run.resources.cpu_milli = 3_900;
@@ -113,37 +113,37 @@ fn a_node_on_which_nothing_starts_rests_and_is_tried_with_one_instance() {
     cluster.wait(20_000);
     cluster.put(app("/e", 3)).unwrap();
     cluster.put(app("/f", 3)).unwrap();
-    assert_eq!(on(&cluster, "/e", "n1") + on(&cluster, "/f", "n1"), 1, "it is tried with one");
+    assert_eq!(on(&cluster, "/e", "n1") + on(&cluster, "/f", "n1"), 1, "it is probed with one instance");
     turns(&mut cluster, 2, &["n1"], &[]);
-    assert_eq!(on(&cluster, "/e", "n1") + on(&cluster, "/f", "n1"), 0, "it failed, and rests again");
+    assert_eq!(on(&cluster, "/e", "n1") + on(&cluster, "/f", "n1"), 0, "the probe failed, so it cools down again");
     assert_eq!([cluster.picture("/e"), cluster.picture("/f")], ["3 new healthy"; 2]);
 
     cluster.wait(40_000);
     cluster.put(app("/g", 3)).unwrap();
     assert_eq!(on(&cluster, "/g", "n1"), 1);
     turns(&mut cluster, 2, &[], &[]);
-    assert_eq!(degraded(&cluster), [""; 0], "something has started there");
+    assert_eq!(degraded(&cluster), [""; 0], "an instance has started there");
     cluster.put(app("/h", 3)).unwrap();
     turns(&mut cluster, 2, &[], &[]);
     assert_eq!(cluster.picture("/h"), "3 new healthy");
 }
 
 #[test]
-fn apps_that_start_nowhere_bring_no_node_into_disrepute() {
+fn broken_apps_degrade_no_nodes() {
     let mut cluster = Cluster::with_nodes(3);
     for app_name in ["/x", "/y", "/z", "/web"] {
         cluster.put(app(app_name, 2)).unwrap();
     }
     turns(&mut cluster, 30, &[], &["/x", "/y", "/z"]);
     assert_eq!(degraded(&cluster), [""; 0]);
-    // Their image is there at last: that says nothing about the nodes either.
+    // Their image becomes available, which does not implicate any node either.
     turns(&mut cluster, 10, &[], &[]);
     assert_eq!(degraded(&cluster), [""; 0]);
     assert_eq!(cluster.picture("/x"), "2 new healthy");
 }
 
 #[test]
-fn what_is_learned_survives_a_snapshot_and_is_forgotten_with_time() {
+fn failure_history_survives_snapshot_and_decays() {
     let mut cluster = Cluster::with_nodes(3);
     cluster.put(app("/web", 3)).unwrap();
     turns(&mut cluster, 3, &["n1"], &[]);
@@ -154,7 +154,7 @@ fn what_is_learned_survives_a_snapshot_and_is_forgotten_with_time() {
 }
 
 #[test]
-fn what_an_app_remembers_of_a_node_goes_with_it_to_its_next_name() {
+fn failure_history_follows_renamed_node() {
     let mut cluster = Cluster::with_nodes(3);
     cluster.put(app("/web", 3)).unwrap();
     turns(&mut cluster, 1, &["n1"], &[]);
@@ -169,7 +169,7 @@ fn what_an_app_remembers_of_a_node_goes_with_it_to_its_next_name() {
 }
 
 #[test]
-fn a_resident_that_never_ran_is_not_bound_to_a_node_on_which_nothing_starts() {
+fn unstarted_resident_is_not_bound_to_failing_node() {
     let mut cluster = Cluster::with_nodes(3);
     let mut spec = app("/db", 1);
     spec.run.volumes = vec![Volume::Persistent(PersistentVolume {

@@ -16,7 +16,7 @@ fn outcome(cluster: &Cluster) -> Option<ImportOutcome> {
     cluster.app("/db").import.as_ref().unwrap().outcome.clone()
 }
 
-/// The snapshot that the agent is told to load for the newest instance.
+/// Returns the snapshot that the newest instance is assigned to load.
 fn assigned_snapshot(cluster: &Cluster) -> Option<String> {
     let instance = cluster.state.instance(*cluster.wanted("/db").last().unwrap()).unwrap();
     cluster.state.assignment(instance).spec.unwrap().policy.labels.get(DATA_LABEL).cloned()
