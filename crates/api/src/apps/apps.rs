@@ -1,4 +1,4 @@
-//! `GET /v2/apps…`: apps and what runs of them.
+//! `GET /v2/apps…`: apps and their running instances.
 
 use super::selector::Selector;
 use crate::context::Api;
@@ -40,13 +40,13 @@ pub(crate) async fn list_below(api: &Api, request: &Request) -> Result<Response,
     answer(api, request, pieces, state).await
 }
 
-/// Answers with a list of apps; counts and deployments are always there.
+/// Responds with a list of apps, always embedding counts and deployments.
 async fn answer(api: &Api, request: &Request, pieces: Vec<Piece>, state: Arc<State>) -> Result<Response, Error> {
     let embed = Embed { counts: true, deployments: true, ..embed(&request.query) };
     Ok(api.definitions.answer(pieces, state, embed, api.control.moment()).await)
 }
 
-/// These apps with something before and behind them.
+/// Returns a list of apps between the JSON fragments `before` and `behind`.
 pub(crate) fn list_of<'a>(
     before: &'static str,
     apps: impl Iterator<Item = &'a Arc<App>>,
@@ -56,12 +56,12 @@ pub(crate) fn list_of<'a>(
     [Piece::fixed(before)].into_iter().chain(apps).chain([Piece::fixed(behind)]).collect()
 }
 
-/// The apps that users see, by id; pods are none.
+/// Returns the user-visible apps, sorted by ID. Pods are excluded.
 pub(crate) fn live_apps(state: &State) -> impl Iterator<Item = &Arc<App>> {
     state.apps().filter(|it| is_seen(it))
 }
 
-/// The apps below a group, at any depth.
+/// Returns the apps in a group, at any depth.
 pub(crate) fn apps_below<'a>(state: &'a State, group: &str) -> impl Iterator<Item = &'a Arc<App>> + use<'a> {
     let prefix = if group.is_empty() { "/".to_owned() } else { format!("/{group}/") };
     live_apps(state).filter(move |it| it.id.as_str().starts_with(&prefix))
@@ -73,7 +73,7 @@ fn embed(query: &Query) -> Embed {
     embed_of(words.map(|it| ["group.apps.", "apps.", "app."].iter().find_map(|of| it.strip_prefix(of)).unwrap_or(it)))
 }
 
-/// What these words, without what stands before them, ask for.
+/// Parses `embed` values whose prefix has been removed.
 pub(crate) fn embed_of<'a>(words: impl Iterator<Item = &'a str>) -> Embed {
     let mut embed = Embed::default();
     for word in words {
@@ -91,7 +91,7 @@ pub(crate) fn embed_of<'a>(words: impl Iterator<Item = &'a str>) -> Embed {
     embed
 }
 
-/// Which apps of a list are asked for.
+/// The filter parameters of an app list.
 struct Filter {
     id: Option<String>,
     cmd: Option<String>,

@@ -1,4 +1,4 @@
-//! `GET /v3/audit`: who changed something, or was not let, as all members have written it down.
+//! `GET /v3/audit`: the merged audit logs of all servers.
 
 use crate::context::Api;
 use crate::observability::logs::moment_ns;
@@ -13,7 +13,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use std::fmt::Write as _;
 use wire::{time, v3};
 
-/// No more are told at once, of each member.
+/// Limit on the entries returned per server.
 const TAIL_MAX: usize = 1_000;
 
 /// `GET /v3/audit?user=&denied=&since=&tail=&own=`
@@ -31,7 +31,8 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
         let at = moment_ns(text, api.control.now().0.saturating_mul(1_000_000));
         at.map_or_else(|| {
             wrong.push(format!(
-                "parameter 'since' must be a moment such as 2026-11-28T12:00:00Z or a time ago such as 10m, it is '{text}'"
+                "parameter 'since' must be a timestamp such as 2026-11-28T12:00:00Z or a duration such as 10m; got \
+                 '{text}'"
             ));
             String::new()
         }, |it| time::print(Timestamp(it / 1_000_000)))
@@ -64,7 +65,7 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
                     all.entries.extend(told.entries);
                     all.problems.extend(told.problems);
                 }
-                Err(reason) => all.problems.push(format!("what {member} has written down is not here: {reason}")),
+                Err(reason) => all.problems.push(format!("cannot read the audit log of {member}: {reason}")),
             }
         }
         all.entries.sort_by(|a, b| a.at.cmp(&b.at));
@@ -73,14 +74,15 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
     ok(&all)
 }
 
-/// What this member has written down.
+/// Reads this server's audit log.
 async fn own(api: &Api, tail: usize, is_wanted: impl Fn(&v3::AuditEntry) -> bool + Send + 'static) -> v3::Audit {
     let Some(audit) = api.audit.clone() else { return v3::Audit::default() };
     let member = api.control.leadership().this_http;
     let read = tokio::task::spawn_blocking(move || audit.last(tail, is_wanted)).await;
     let (entries, broken) = read.unwrap_or_default();
     let problems = broken.map(|at| {
-        format!("before {at} a line was changed, taken out or put in, in the file audit.0.ndjson of {member} or those beside it")
+        format!("the audit log of {member} was altered: a line before {at} was changed, removed or inserted in \
+                 audit.0.ndjson or a rotated file")
     });
     v3::Audit { entries: entries.into(), problems: problems.into_iter().collect() }
 }

@@ -1,4 +1,4 @@
-//! Environments: made of copies of their base's apps, listed, ended.
+//! Creates, lists and removes preview environments, which consist of copies of a base group's apps.
 
 use crate::context::Api;
 use crate::deployments::deploy::{Deployed, answer};
@@ -49,7 +49,7 @@ pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Err
     follow(api, request, path, &applied).await
 }
 
-/// The copies that are wished for.
+/// Builds the requested app copies.
 fn copy(state: &State, path: &PathId, wish: &EnvironmentWish) -> Result<Vec<AppSpec>, Error> {
     if wish.apps.is_empty() && !wish.full {
         return Ok(Vec::new());
@@ -79,7 +79,7 @@ fn copy(state: &State, path: &PathId, wish: &EnvironmentWish) -> Result<Vec<AppS
     if problems.is_empty() { Ok(copies) } else { Err(problems.into()) }
 }
 
-/// Answers with the deployment, or with the environment where nothing is deployed.
+/// Responds with the deployment, or with the environment if nothing is deployed.
 async fn follow(api: &Api, request: &Request, path: PathId, applied: &Applied) -> Result<Response, Error> {
     let Some(deployment) = applied.deployment else { return print(api, path).await };
     let warnings = with_shared_services(Vec::new(), applied);

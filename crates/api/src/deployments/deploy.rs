@@ -1,4 +1,4 @@
-//! `POST /v3/deploy`: apps as a CI changes them, whole or in part, in one deployment that is carried out once.
+//! `POST /v3/deploy`: creates, replaces or patches apps in one idempotent deployment, as a CI pipeline needs.
 
 use crate::apps::updates::{Asked, Kind, define_all};
 use crate::context::Api;
@@ -14,14 +14,14 @@ use sha2::{Digest, Sha256};
 use wire::from_wire::{self, Merge, Warning, Wish, Wishes};
 use wire::{time, to_wire, v3};
 
-/// The name that a client gives its request: draft-ietf-httpapi-idempotency-key-header.
+/// The idempotency key header (draft-ietf-httpapi-idempotency-key-header).
 const KEY: &str = "idempotency-key";
-/// Says that the request had been carried out before.
+/// Marks the response to a repeated request.
 const REPLAYED: &str = "idempotency-replayed";
-/// A name has at most so many characters.
+/// Length limit for an idempotency key.
 const KEY_MAX: usize = 255;
 
-/// How often a patch is made anew on what others have made of the app meanwhile.
+/// Attempts at applying a patch when the app is changed concurrently.
 const ATTEMPTS: usize = 5;
 
 /// `POST /v3/deploy?strict=`
@@ -36,7 +36,7 @@ pub(crate) async fn deploy(api: &Api, request: &Request) -> Result<Response, Err
         attempt += 1;
         let state = api.state().await?;
         if let Some(before) = once.and_then(|it| state.answered(it)) {
-            // What the request was made for may be otherwise by now: it was carried out all the same.
+            // Replay the earlier result, even if the apps have changed since.
             if once.is_some_and(|it| it.body != before.once.body) {
                 return Err(Rejected::KeyTaken { deployment: before.deployment }.into());
             }
@@ -58,7 +58,7 @@ pub(crate) async fn deploy(api: &Api, request: &Request) -> Result<Response, Err
         let order = Order { once, ..order };
         let applied =
             match api.submit(request, Command::Deploy { order: Box::new(order) }).await {
-                // Others were faster: what comes of a patch is another definition now.
+                // A concurrent change won, so apply the patch to the new definition.
                 Err(SubmitError::Rejected(
                     Rejected::Changed { .. } | Rejected::Exists { .. } | Rejected::NoApp { .. },
                 )) if attempt < ATTEMPTS => continue,
@@ -71,14 +71,14 @@ pub(crate) async fn deploy(api: &Api, request: &Request) -> Result<Response, Err
     }
 }
 
-/// What a request asks for, to be done or to be planned.
+/// A parsed deploy or plan request.
 pub(crate) struct Wanted {
     asked: Vec<Asked>,
     force: bool,
     terms: Terms,
-    /// What their images' names stand for is looked up again.
+    /// Whether to resolve image names to digests again.
     refresh: bool,
-    /// It is to be what was planned under this name.
+    /// If set, the deploy must match the plan with this ID.
     plan: Option<String>,
     warnings: Vec<Warning>,
 }
@@ -90,7 +90,7 @@ impl Wanted {
         Ok(Self { asked, force, terms, refresh, plan, warnings })
     }
 
-    /// The order that it comes to on what is there, and what is odd about it.
+    /// Resolves the request against `state` and returns the command with its warnings.
     pub(crate) fn order(&self, state: &State) -> Result<(Order, Vec<Warning>), Error> {
         let (defined, warned) = define_all(state, &self.asked)?;
         let apps = defined.into_iter().map(|it| (it.spec, it.expect)).collect();
@@ -100,27 +100,27 @@ impl Wanted {
 }
 
 impl Wanted {
-    /// Looks up what images are new, or all: it is part of what is planned, and done.
+    /// Resolves the digests of new images, or of all with `refresh`. They are part of both the plan and the deploy.
     pub(crate) async fn look_up(&self, api: &Api, request: &Request, order: &mut Order) {
         let mut specs: Vec<_> = order.apps.iter_mut().map(|it| &mut it.0).collect();
         api.images.look_up(&api.control, &mut specs, self.refresh, &request.unpinned).await;
     }
 }
 
-/// Names what an order makes of which versions: as long as it is the same, so is what was planned.
+/// Returns the plan ID: a hash of the resulting definitions and the versions they are based on.
 pub(crate) fn token(order: &Order) -> String {
-    // These types are in the log in the same form.
+    // The log stores these types in the same encoding.
     let content = rmp_serde::to_vec(&order.apps).unwrap_or_default();
     let Sum(first, last) = sum(Sha256::new().chain_update(content));
     format!("{first:016x}{last:016x}")
 }
 
-/// An order that was taken.
+/// An accepted deploy request.
 pub(crate) struct Deployed<'a> {
     pub(crate) deployment: DeploymentId,
     pub(crate) asked: &'a [Asked],
     pub(crate) warnings: Vec<Warning>,
-    /// It was taken before, when it came for the first time.
+    /// Whether this is a replay of an earlier request.
     pub(crate) is_repeated: bool,
 }
 
@@ -130,11 +130,11 @@ impl<'a> Deployed<'a> {
     }
 }
 
-/// Answers with the deployment of an order.
+/// Responds with the request's deployment.
 pub(crate) fn answer(api: &Api, request: &Request, state: &State, deployed: &Deployed<'_>) -> Result<Response, Error> {
     let id = deployed.deployment;
     let Some(deployment) = state.deployment(id) else {
-        let message = format!("deployment {id}, which carried this request out, is not remembered any more");
+        let message = format!("this request was handled by deployment {id}, which is no longer in the history");
         return Err(Error::NotFound(Missing::Deployment, message));
     };
     let unchanged = deployed.asked.iter().filter(|it| !deployment.changes.contains_key(&it.id));
@@ -154,7 +154,7 @@ pub(crate) fn answer(api: &Api, request: &Request, state: &State, deployed: &Dep
     Ok(response)
 }
 
-/// What is asked of an app, for [`define_all`].
+/// Converts a requested app for [`define_all`].
 fn asked(n: usize, id: AppId, wish: Wish) -> Asked {
     let place = format!("/apps({n})");
     match wish {
@@ -163,10 +163,10 @@ fn asked(n: usize, id: AppId, wish: Wish) -> Asked {
     }
 }
 
-/// The version that the one app of a request must have, by its header `If-Match`.
+/// The version that `If-Match` requires of a request's single app.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Expected {
-    /// Any: it must be there.
+    /// Any version, but the app must exist.
     Any,
     Version(Version),
 }
@@ -176,7 +176,7 @@ fn expected(request: &Request, n_apps: usize) -> Result<Option<Expected>, Error>
     let text = value.to_str().unwrap_or_default().trim();
     let text = text.strip_prefix("W/").unwrap_or(text).trim_matches('"');
     if n_apps != 1 {
-        let why = "If-Match is for one app: name the 'version' of each beside its id where there are several";
+        let why = "If-Match only works with one app: for several, set 'version' next to each app's id";
         return Err(Error::Argument(why.to_owned()));
     }
     if text == "*" {
@@ -185,7 +185,7 @@ fn expected(request: &Request, n_apps: usize) -> Result<Option<Expected>, Error>
     let version = time::parse(text).ok_or_else(|| {
         let text = text.escape_debug();
         Error::Argument(format!(
-            "If-Match must be an app's version, such as \"2026-11-21T08:00:00.000Z\"; it is '{text}'"
+            "If-Match must be an app's version, such as \"2026-11-21T08:00:00.000Z\"; got '{text}'"
         ))
     })?;
     Ok(Some(Expected::Version(version)))
@@ -201,14 +201,14 @@ fn check(state: &State, id: &AppId, expected: Expected) -> Result<(), Error> {
     }
 }
 
-/// By what a request is known when it comes again, if its client gave it a name.
+/// Returns the hashes of the idempotency key and the body, if the client sent a key.
 fn once(request: &Request, body: &Map<String, Value>) -> Result<Option<Once>, Error> {
     let Some(value) = request.headers.get(KEY) else { return Ok(None) };
     let text = value.to_str().unwrap_or_default().trim();
     let key = text.strip_prefix('"').and_then(|it| it.strip_suffix('"')).unwrap_or(text);
     if key.is_empty() || key.len() > KEY_MAX {
         let why =
-            format!("Idempotency-Key must be a text of 1 to {KEY_MAX} visible characters that no other request has");
+            format!("Idempotency-Key must be a unique string of 1 to {KEY_MAX} printable characters");
         return Err(Error::Argument(why));
     }
     let mut content = Sha256::new();
@@ -222,7 +222,7 @@ fn sum(of: Sha256) -> Sum {
     Sum(half(0), half(8))
 }
 
-/// Takes in an object in one form, whatever the order and the spaces in which it came.
+/// Hashes an object canonically, independent of key order and whitespace.
 fn digest(into: &mut Sha256, object: &Map<String, Value>) {
     let mut fields: Vec<_> = object.iter().collect();
     fields.sort_by_key(|(name, _)| *name);
@@ -244,7 +244,7 @@ fn digest_value(into: &mut Sha256, value: &Value) {
             }
             into.update("]");
         }
-        // Texts with their quotes: none can be taken for something else.
+        // Strings keep their quotes, so they cannot collide with other values.
         plain => into.update(format!("{plain},")),
     }
 }

@@ -1,4 +1,4 @@
-//! Deployments: those under way (`/v2`), and all that are remembered, with what can be done with them (`/v3`).
+//! Deployment endpoints: active deployments in `/v2`, and history and controls in `/v3`.
 
 use crate::context::Api;
 use crate::transport::error::{Error, Missing, json};
@@ -19,18 +19,18 @@ use tokio::time::Instant;
 use wire::from_wire;
 use wire::{time, to_wire, v3};
 
-/// So many older ones are listed at once, and at most.
+/// The default and maximum page size for older deployments.
 const LISTED: usize = 100;
 const LISTED_MAX: usize = 1_000;
-/// Nobody waits longer for a deployment's end.
+/// The longest allowed `wait`.
 const WAIT_MAX: Duration = Duration::from_hours(1);
-/// A deployment that was just accepted is known here after so long, or its leader is asked.
+/// How long to wait for a new deployment to appear locally before querying the leader.
 const HEARD_WITHIN: Duration = Duration::from_secs(1);
-/// How often this member looks whether a deployment has ended: no event tells what its instances left behind.
+/// How often to poll for a deployment's completion. No event announces its failure diagnostics.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// What instances of a deployment that failed left behind is waited for so long: agents have it moments after their end.
+/// How long to wait for a failed deployment's diagnostics. Agents have them shortly after an instance exits.
 const EVIDENCE_WITHIN: Duration = Duration::from_secs(5);
-/// A client that waits gets a sign of life so often, for the network between: an empty line before the JSON.
+/// Keepalive interval for waiting clients. A keepalive is an empty line before the JSON.
 const SIGN_EVERY: Duration = Duration::from_secs(10);
 
 /// `GET /v2/deployments`
@@ -40,8 +40,8 @@ pub(crate) async fn list(api: &Api) -> Result<Response, Error> {
     ok(&active.collect::<Vec<_>>())
 }
 
-/// `DELETE /v2/deployments/{deployment}?force=`: without force a new deployment reverts its changes; with force it
-/// ends where it stands.
+/// `DELETE /v2/deployments/{deployment}?force=`: starts a deployment that reverts this one. With `force`, cancels it
+/// without reverting.
 pub(crate) async fn cancel(api: &Api, request: &Request) -> Result<Response, Error> {
     let deployment = id(request)?;
     if request.query.flag("force", false)? {
@@ -54,8 +54,8 @@ pub(crate) async fn cancel(api: &Api, request: &Request) -> Result<Response, Err
     Ok(deployment_result(StatusCode::OK, &applied))
 }
 
-/// `GET /v3/deployments?before=&limit=&app=`: all that the state remembers; or some that are older, also from this member's
-/// disk.
+/// `GET /v3/deployments?before=&limit=&app=`: all deployments in the state or, with `before`, a page of older ones that
+/// includes this server's archive.
 pub(crate) async fn history(api: &Api, request: &Request) -> Result<Response, Error> {
     let app = request.query.first("app").filter(|it| !it.is_empty()).map(str::to_owned);
     let is_of = move |it: &v3::Deployment| app.as_ref().is_none_or(|app| it.changes.iter().any(|it| it.app == *app));
@@ -75,7 +75,7 @@ pub(crate) async fn history(api: &Api, request: &Request) -> Result<Response, Er
         if let Some(archive) = api.archive.clone().filter(|_| deployments.len() < limit) {
             let text = time::print(before);
             let is_new = move |it: &v3::Deployment| !known.contains(&it.id) && is_of(it);
-            // Few at once: it reads much.
+            // Limit concurrency, because this scans the archive.
             let _permit = api.long_work.acquire().await;
             let older = tokio::task::spawn_blocking(move || archive.before(&text, limit, is_new)).await;
             deployments.extend(older.unwrap_or_default());
@@ -97,10 +97,10 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
         };
     };
     let wait = from_wire::seconds(text).map(Duration::from_secs).filter(|it| *it <= WAIT_MAX).ok_or_else(|| {
-        Error::Argument(format!("parameter 'wait' must be a time such as 30s or 10m, at most 1h; it is '{text}'"))
+        Error::Argument(format!("parameter 'wait' must be a duration such as 30s or 10m, at most 1h; got '{text}'"))
     })?;
     if !is_heard_of(api, id).await? {
-        // By the leader, if there is such a one; this member is behind.
+        // This server may be lagging, so check with a linearizable read.
         find(&*api.state().await?, id)?;
     }
     let until = Instant::now() + wait;
@@ -110,7 +110,7 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
     Ok(waiting(api.clone(), id, until))
 }
 
-/// A deployment that the state does not remember.
+/// Looks up a deployment in the archive.
 async fn of_old(api: &Api, id: DeploymentId) -> Option<v3::Deployment> {
     let archive = api.archive.clone()?;
     let _permit = api.long_work.acquire().await;
@@ -132,12 +132,13 @@ pub(crate) async fn end(api: &Api, request: &Request) -> Result<Response, Error>
     change(api, request, |deployment| Command::Cancel { deployment }).await
 }
 
-/// `POST /v3/deployments/{deployment}/rollback`: answers with the deployment that takes this one back.
+/// `POST /v3/deployments/{deployment}/rollback`: responds with the deployment that reverts this one.
 pub(crate) async fn roll_back(api: &Api, request: &Request) -> Result<Response, Error> {
     change(api, request, |deployment| Command::RollBack { deployment }).await
 }
 
-/// Does something with a deployment that is under way, and answers with what it is then, or with the one that does it.
+/// Applies a command to an active deployment. Responds with its new status, or with the deployment that the command
+/// started.
 async fn change(
     api: &Api,
     request: &Request,
@@ -159,7 +160,7 @@ async fn change(
     Ok(response)
 }
 
-/// A name that is none of ours is the name of nothing that exists.
+/// Parses the deployment ID. A malformed ID is reported as not found.
 pub(crate) fn id(request: &Request) -> Result<DeploymentId, Error> {
     request.params.name.parse().map_err(|_| unknown(&request.params.name))
 }
@@ -176,7 +177,7 @@ pub(crate) fn report(api: &Api, state: &State, id: DeploymentId) -> Result<v3::D
     Ok(to_wire::deployment_report(state, find(state, id)?, api.control.moment()))
 }
 
-/// Whether this member knows a deployment, or does in a moment.
+/// Returns whether the local state has the deployment, waiting briefly for it.
 pub(crate) async fn is_heard_of(api: &Api, id: DeploymentId) -> Result<bool, Error> {
     let until = Instant::now() + HEARD_WITHIN;
     while api.recent().await?.deployment(id).is_none() {
@@ -188,14 +189,15 @@ pub(crate) async fn is_heard_of(api: &Api, id: DeploymentId) -> Result<bool, Err
     Ok(true)
 }
 
-/// The state in which a deployment has ended, and all is known that can be; none if that is not so till then.
+/// Waits until a deployment has finished and its diagnostics have arrived, and returns that state. Returns `None` if it
+/// is still active at `until`.
 ///
-/// This member looks at what it has itself: an end is an end, whoever leads, so that a change of the leader disturbs
-/// nobody who waits.
+/// Polls the local state, because a finished deployment stays finished. Waiting clients are therefore unaffected by
+/// leader changes.
 pub(crate) async fn told(api: &Api, id: DeploymentId, until: Instant) -> Option<Arc<State>> {
     let mut ended_at = None;
     loop {
-        // A member that cannot say what it has has stopped.
+        // A local read only fails if the server has stopped.
         let state = api.recent().await.ok()?;
         let Some(deployment) = state.deployment(id) else { return Some(state) };
         let now = Instant::now();
@@ -214,7 +216,7 @@ pub(crate) async fn told(api: &Api, id: DeploymentId, until: Instant) -> Option<
     }
 }
 
-/// Whether it failed, and what one of its instances left behind may still come.
+/// Returns whether the deployment failed and its diagnostics may still arrive.
 fn lacks_evidence(state: &State, deployment: &Deployment) -> bool {
     let is_there = || deployment.failures.values().any(|it| it.evidence.is_some());
     let may_come = || {
@@ -225,7 +227,7 @@ fn lacks_evidence(state: &State, deployment: &Deployment) -> bool {
     matches!(deployment.outcome, Some(Outcome::Failed { .. })) && !is_there() && may_come()
 }
 
-/// An answer that begins at once and ends with the deployment, when that has ended or the time is over.
+/// Streams keepalives, then the deployment once it finishes or the wait times out.
 fn waiting(api: Api, id: DeploymentId, until: Instant) -> Response {
     let body = stream::unfold(Some(api), move |api| async move {
         let api = api?;
@@ -242,7 +244,7 @@ fn waiting(api: Api, id: DeploymentId, until: Instant) -> Response {
         Some((Ok(text.into()), None))
     });
     let mut response = streamed("application/json", body);
-    // Packed, the signs of life would be kept back.
+    // Compression would buffer the keepalives.
     response.headers_mut().insert(header::CONTENT_ENCODING, HeaderValue::from_static("identity"));
     response
 }

@@ -1,4 +1,4 @@
-//! The guard against giving up most nodes at once: somebody who knows better says so.
+//! Manual override of the node-loss circuit breaker.
 
 use crate::context::Api;
 use crate::transport::error::Error;
@@ -9,27 +9,28 @@ use cluster::{Command, NodeId, Rejected};
 use control::{ControlPlane, SubmitError};
 use wire::v3;
 
-/// `POST /v3/breaker/force?node=`: silent nodes are lost indeed, those that are named or all; the guard stays for others.
+/// `POST /v3/breaker/force?node=`: marks the named unresponsive nodes, or all of them, as lost. The breaker still
+/// protects the others.
 pub(crate) async fn force(api: &Api, request: &Request) -> Result<Response, Error> {
     let silent = api.control.held().map(|it| it.silent).unwrap_or_default();
     let named: Vec<NodeId> = request.query.all("node").map(NodeId::new).collect();
     if let Some(other) = named.iter().find(|it| !silent.contains(it)) {
-        return Err(Error::NotHeld(format!("node '{other}' is none of the silent ones that the breaker holds")));
+        return Err(Error::NotHeld(format!("node '{other}' is not one of the unresponsive nodes that the breaker protects")));
     }
     if silent.is_empty() {
-        return Err(Error::NotHeld("the breaker is closed: silent nodes are given up by themselves".to_owned()));
+        return Err(Error::NotHeld("the breaker is closed: unresponsive nodes are marked lost automatically".to_owned()));
     }
     let meant = if named.is_empty() { silent } else { named };
     let mut nodes = Vec::new();
     for node in meant {
         match api.submit(request, Command::Lose { node: node.clone() }).await {
-            // With the others gone the leader may have done it by itself in the meantime.
+            // The leader may already have marked it lost once the others were.
             Ok(_) | Err(SubmitError::Rejected(Rejected::Nothing)) => nodes.push(node.to_string()),
-            // It was forgotten.
+            // The node was removed.
             Err(SubmitError::Rejected(Rejected::NoNode { .. })) => {}
             Err(error) => return Err(error.into()),
         }
     }
-    tracing::warn!(nodes = nodes.join(", "), by = request.peer, "silent nodes are given up on request");
+    tracing::warn!(nodes = nodes.join(", "), by = request.peer, "marked unresponsive nodes as lost on request");
     ok(&v3::GivenUp { nodes })
 }

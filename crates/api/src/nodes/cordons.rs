@@ -1,4 +1,4 @@
-//! Nodes that users close for new instances, and empty.
+//! Cordoning and draining nodes.
 
 use crate::context::Api;
 use crate::transport::error::Error;
@@ -32,7 +32,7 @@ pub(crate) async fn open(api: &Api, request: &Request) -> Result<Response, Error
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-/// `GET /v3/nodes/{node}/drain`: played on a copy of the cluster, which may take a while.
+/// `GET /v3/nodes/{node}/drain`: a dry run on a copy of the state, which may be slow.
 pub(crate) async fn drain(api: &Api, request: &Request) -> Result<Response, Error> {
     let state = api.state().await?;
     let node = request.node()?;

@@ -1,8 +1,8 @@
-//! `GET /v2/events`: what happens, as server-sent events.
+//! `GET /v2/events`: the server-sent event stream.
 //!
-//! Beyond Marathon every event that came of the log has an id, its place there, and a reader that comes back with
-//! `Last-Event-ID` goes on behind it. What it missed and can no longer be told is announced by an event of type
-//! `reset`, which only such readers are sent. A reader that is too slow is disconnected.
+//! Unlike in Marathon, each event from the log has its log position as its ID, and a client can resume with
+//! `Last-Event-ID`. If events it missed are no longer available, a resuming client gets a `reset` event. Slow
+//! subscribers are disconnected.
 
 use crate::context::Api;
 use crate::shared::metrics::Counted;
@@ -21,10 +21,10 @@ use tokio::sync::broadcast::{self, error::RecvError};
 use wire::time;
 use wire::v2::EventBody;
 
-/// A bare line: nothing to any reader, but a sign of life to the network.
+/// An empty line, which clients ignore but which keeps the connection alive.
 const HEARTBEAT: &[u8] = b"\r\n";
 
-/// Opens a stream of events.
+/// Opens an event stream.
 pub(crate) async fn stream(api: &Api, request: &Request) -> Result<Response, Error> {
     if !request.accepts("text/event-stream") {
         return Err(Error::NotAcceptable);
@@ -37,7 +37,7 @@ pub(crate) async fn stream(api: &Api, request: &Request) -> Result<Response, Err
     let attached = api.notify(EventBody::EventStreamAttached { remote_address: request.peer.clone() });
     let mut reader = Reader {
         api: api.clone(),
-        // Entries are sent whole: the one in which the reader stopped is asked for again.
+        // An entry can hold several events, so request the last entry again.
         items: api.control.events(unheard_of.or(resume.map(|it| it.index.saturating_sub(1)))),
         notices: api.notices.subscribe(),
         ready: VecDeque::new(),
@@ -52,7 +52,7 @@ pub(crate) async fn stream(api: &Api, request: &Request) -> Result<Response, Err
         _counted: api.metrics.begin_reading(),
     };
     reader.heartbeat.reset();
-    // Of itself it is told in the first place.
+    // A subscriber's first event is its own attachment.
     if let Some(attached) = attached {
         reader.push(&attached);
     }
@@ -81,13 +81,13 @@ struct Reader {
     heartbeat: tokio::time::Interval,
     remote_address: String,
     seated: Seated,
-    /// The last entry that it was told of.
+    /// The index of the last entry sent.
     last: u64,
     done: bool,
     _counted: Counted,
 }
 
-/// Tells the other readers that this one has gone.
+/// Notifies the other subscribers of the detachment.
 impl Drop for Reader {
     fn drop(&mut self) {
         let remote_address = std::mem::take(&mut self.remote_address);
@@ -96,7 +96,7 @@ impl Drop for Reader {
 }
 
 impl Reader {
-    /// The next bytes to send; `None` at the end.
+    /// Returns the next bytes to send, or `None` at the end.
     async fn next(&mut self) -> Option<Bytes> {
         loop {
             if let Some(text) = self.ready.pop_front() {
@@ -110,7 +110,7 @@ impl Reader {
                 () = self.seated.gone() => return None,
                 notice = self.notices.recv() => match notice {
                     Ok(notice) => self.push(&notice),
-                    // The oldest are gone; the others are told at once, not when something else happens.
+                    // The oldest notices were dropped. Loop to deliver the rest immediately.
                     Err(RecvError::Lagged(_)) => {}
                     Err(RecvError::Closed) => return None,
                 },
@@ -129,7 +129,7 @@ impl Reader {
             EventItem::Gap { through } => self.push_reset(through),
             EventItem::Lagged => {
                 self.ready.push_back(Bytes::from_static(
-                    b": too slow, events were dropped; come back with Last-Event-ID\r\n\r\n",
+                    b": too slow, events were dropped; reconnect with Last-Event-ID\r\n\r\n",
                 ));
                 self.done = true;
             }
@@ -138,13 +138,13 @@ impl Reader {
 
     async fn tell(&mut self, happened: &Happened) {
         let Ok(state) = self.api.control.view(Freshness::Local).await else {
-            // The reader comes back and is told what it misses here.
+            // The client reconnects and resumes from here.
             self.done = true;
             return;
         };
         let printed = self.api.told.entry(&state, happened, self.light);
         if self.wanted.is_empty() && self.resume.is_none_or(|it| it.index < happened.index) {
-            // Sent whole, as it is to all the others.
+            // Without a filter, send the shared rendering of the whole entry.
             self.ready.extend((!printed.text.is_empty()).then(|| printed.text.clone()));
             return;
         }
@@ -160,12 +160,12 @@ impl Reader {
         }
     }
 
-    /// Tells a reader that asked for a place in the log that some events are gone.
+    /// Notifies a resuming client that some events are no longer available.
     fn push_reset(&mut self, through: u64) {
         let data = serde_json::json!({
             "eventType": "reset",
             "timestamp": time::print(self.api.control.now()),
-            "message": "events are missing here: read again what you keep",
+            "message": "some events are no longer available: reload any state that you cache",
             "missingThrough": through,
         });
         let id = Position::behind(through);

@@ -1,4 +1,4 @@
-//! What the server tells of its own API: `/help`, OpenAPI, JSON schemas, and the way there from `/`.
+//! API documentation endpoints: `/help`, OpenAPI, JSON schemas and `/`.
 
 use crate::context::Api;
 use crate::router::openapi;
@@ -29,7 +29,7 @@ pub(crate) fn openapi() -> Response {
 pub(crate) fn error_page(request: &Request) -> Result<Response, Error> {
     let name = &request.params.name;
     let code = Code::parse(name)
-        .ok_or_else(|| Error::NotFound(Missing::Other, format!("No error has the code '{}'", name.escape_debug())))?;
+        .ok_or_else(|| Error::NotFound(Missing::Other, format!("Unknown error code '{}'", name.escape_debug())))?;
     let mut response = Response::new(Body::from(code.page()));
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("text/markdown; charset=utf-8"));
     Ok(response)
@@ -45,7 +45,7 @@ pub(crate) fn group_schema() -> Response {
     json(StatusCode::OK, &openapi::group_schema())
 }
 
-/// `GET /`: the web UI for browsers, the way there for others.
+/// `GET /`: serves the web UI to browsers and redirects other clients to it.
 pub(crate) fn root(api: &Api, request: &Request) -> Response {
     if request.named(&["text/html", "application/xhtml+xml"]).is_some() {
         return ui::page(api.config.ui, &request.headers);

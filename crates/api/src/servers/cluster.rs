@@ -1,4 +1,4 @@
-//! The cluster itself: nodes, leader, info, and what monitoring asks.
+//! Cluster endpoints: nodes, leader, info and monitoring.
 
 use crate::context::Api;
 use crate::shared::metrics;
@@ -14,7 +14,7 @@ use http::{HeaderValue, StatusCode, header};
 use prometheus::proto::MetricFamily;
 use wire::{to_wire, v2, v3};
 
-/// The Marathon whose API this is: clients compare it.
+/// The Marathon version that this API implements. Clients check it.
 const MARATHON_VERSION: &str = "1.11.24";
 /// How many versions of an app are kept.
 const VERSIONS_KEPT: u32 = 50;
@@ -33,17 +33,17 @@ pub(crate) fn ping(request: &Request) -> Response {
     typed(kind, text.to_owned())
 }
 
-/// `GET /ready`: whether this member can answer. One that is cut off from most others has no leader after a second or two,
-/// and answers `/ping` all the same.
+/// `GET /ready`: whether this server can serve requests. A server that is partitioned from the quorum loses its leader
+/// within a second or two, but still responds to `/ping`.
 pub(crate) fn ready(api: &Api) -> Result<Response, Error> {
     match api.control.leadership().leader_http {
         Some(leader) => ok(&v2::LeaderInfo { leader }),
-        None => Err(SubmitError::Unavailable { why: "it knows no leader".to_owned() }.into()),
+        None => Err(SubmitError::Unavailable { why: "this server knows of no leader".to_owned() }.into()),
     }
 }
 
-/// `GET /metrics`: the registry's, and gauges of this member's state. In Marathon's JSON, but for clients that ask for
-/// text, as Prometheus does.
+/// `GET /metrics`: the registry's metrics and gauges derived from the local state. Uses Marathon's JSON format unless
+/// the client prefers text, as Prometheus does.
 pub(crate) async fn metrics(api: &Api, request: &Request) -> Response {
     let wants_text = request.named(&["text/plain", "text/*", "application/openmetrics-text"]);
     let families = gathered(api).await;
@@ -54,7 +54,7 @@ pub(crate) async fn metrics(api: &Api, request: &Request) -> Response {
     }
 }
 
-/// `GET /metrics/prometheus`: the same, always as text.
+/// `GET /metrics/prometheus`: the same metrics, always as text.
 pub(crate) async fn metrics_as_text(api: &Api) -> Response {
     text(&gathered(api).await)
 }
@@ -99,7 +99,7 @@ pub(crate) async fn info(api: &Api) -> Response {
             checkpoint: true,
             hostname: host.to_owned(),
             local_port_min: service_ports.first,
-            // As Marathon's, it is the first that is not chosen any more.
+            // Exclusive, as in Marathon.
             local_port_max: service_ports.last.saturating_add(1),
             mesos_role: "*".to_owned(),
             mesos_bridge_name: "bridge".to_owned(),
@@ -122,21 +122,21 @@ pub(crate) fn leader(api: &Api) -> Result<Response, Error> {
     }
 }
 
-/// `DELETE /v2/leader?backup=&restore=`: another member leads from now on. There is nothing to back up into or to
-/// restore from; the parameters are checked as Marathon does, and have no effect.
+/// `DELETE /v2/leader?backup=&restore=`: transfers leadership. The parameters are validated as in Marathon but have no
+/// effect.
 pub(crate) async fn abdicate(api: &Api, request: &Request) -> Result<Response, Error> {
     for name in ["backup", "restore"] {
         if let Some(uri) = request.query.first(name).filter(|it| !is_uri(it)) {
             let uri = uri.escape_debug();
-            return Err(Error::Argument(format!("parameter '{name}' must be a URI, it is '{uri}'")));
+            return Err(Error::Argument(format!("parameter '{name}' must be a URI; got '{uri}'")));
         }
     }
     api.control.abdicate().await?;
-    tracing::info!(by = request.peer, "leadership was given up on request");
+    tracing::info!(by = request.peer, "stepped down as leader on request");
     ok(&v2::Message { message: "Leadership abdicated".to_owned() })
 }
 
-/// Whether a text names a place: a scheme, a colon, and something behind it.
+/// Returns whether `text` is a scheme, a colon and a non-empty rest.
 fn is_uri(text: &str) -> bool {
     let Some((scheme, rest)) = text.split_once(':') else { return false };
     scheme.starts_with(|it: char| it.is_ascii_alphabetic())
@@ -145,7 +145,7 @@ fn is_uri(text: &str) -> bool {
         && rest.chars().all(|it| it.is_ascii_graphic())
 }
 
-/// `GET /v2/plugins`: there are none, and Marathon's web UI insists on being told.
+/// `GET /v2/plugins`: always empty. Marathon's web UI requires the endpoint.
 pub(crate) fn plugins() -> Response {
     json(StatusCode::OK, &v2::PluginList::default())
 }
@@ -166,14 +166,14 @@ pub(crate) async fn node(api: &Api, request: &Request) -> Result<Response, Error
     ok(&to_wire::node(&state, api.control.held().as_ref(), node, true))
 }
 
-/// `DELETE /v3/nodes/{node}`: forgets a lost node and all that was on it.
+/// `DELETE /v3/nodes/{node}`: removes a lost node and everything on it.
 pub(crate) async fn delete_node(api: &Api, request: &Request) -> Result<Response, Error> {
     let node = request.node()?;
     api.submit(request, Command::RemoveNode { node }).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-/// `GET /v3/apps/{id}/versions`: pods have such as well.
+/// `GET /v3/apps/{id}/versions`, which also works for pods.
 pub(crate) async fn versions(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let state = api.state().await?;
@@ -183,7 +183,7 @@ pub(crate) async fn versions(api: &Api, request: &Request) -> Result<Response, E
     })
 }
 
-/// `GET /v3/snapshot`: all that is known, as a file.
+/// `GET /v3/snapshot`: downloads the full cluster state.
 pub(crate) async fn snapshot(api: &Api) -> Result<Response, Error> {
     let (_, bytes) = api.snapshot().await?;
     let mut response = Response::new(Body::from(bytes));

@@ -1,4 +1,4 @@
-//! Snapshots of apps' data: listed, taken, removed. Agents keep them; a member only asks.
+//! Lists, takes and removes snapshots of app data. Agents store them, and the server only forwards requests.
 
 use crate::context::Api;
 use crate::transport::error::{Error, json};
@@ -19,10 +19,10 @@ use tokio::time::timeout;
 use wire::from_wire::{self, DataWish};
 use wire::{to_wire, v3};
 
-/// So many agents are asked at once.
+/// Number of agents queried concurrently.
 const ASKED_AT_ONCE: usize = 16;
 
-/// A store that does not say in this time what it has is away.
+/// A store that does not respond within this time is reported as unreachable.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
 
 /// `GET /v3/data?name=`
@@ -74,7 +74,7 @@ pub(crate) async fn take(api: &Api, request: &Request) -> Result<Response, Error
     let app = state.live_app(&wish.app).ok_or_else(|| Error::no_app(&wish.app))?;
     let place = place(&state, app, &wish)?;
     if let Some(instance) = place.instance {
-        // Others learn of it first, as of a command that a user runs there.
+        // Record it in the log first, like a user's exec.
         let command = format!("{}{} --name {}", cluster::SNAPSHOT_COMMAND, wish.app, wish.name);
         api.submit(request, Command::Enter { instance, command }).await?;
     }
@@ -102,33 +102,33 @@ pub(crate) async fn take(api: &Api, request: &Request) -> Result<Response, Error
         kept_bytes: 0,
     };
     ask(api, &place.node, DataQuery::Take(Box::new(order))).await.map_err(Error::NoData)?;
-    tracing::info!(snapshot = %snapshot.id(), app = %snapshot.app, by = request.peer, "data are to be taken");
+    tracing::info!(snapshot = %snapshot.id(), app = %snapshot.app, by = request.peer, "requested a data snapshot");
     let nodes = vec![place.node.to_string()];
     Ok(json(StatusCode::ACCEPTED, &to_wire::data(&snapshot, DataState::Making, nodes)))
 }
 
-/// `DELETE /v3/data/{id}?taken=`: from every store that has it.
+/// `DELETE /v3/data/{id}?taken=`: removes the snapshot from every store.
 pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Error> {
     let taken = request.query.first("taken").and_then(|it| it.parse().ok());
     let taken = taken.ok_or_else(|| {
-        Error::Argument("parameter 'taken' must say when it was, such as 2026-12-24T13:05:00.000Z".to_owned())
+        Error::Argument("parameter 'taken' must be the snapshot's timestamp, such as 2026-12-24T13:05:00.000Z".to_owned())
     })?;
     let name = SnapshotName { name: path_of(request)?, taken: Some(taken) };
     for (node, answer) in everywhere(api, &DataQuery::Remove(name.clone())).await {
-        answer.map_err(|reason| Error::NoData(format!("it may be left on node {node}: {reason}")))?;
+        answer.map_err(|reason| Error::NoData(format!("the snapshot may still exist on node {node}: {reason}")))?;
     }
-    tracing::info!(snapshot = %name, by = request.peer, "a snapshot of data is removed");
+    tracing::info!(snapshot = %name, by = request.peer, "removed a data snapshot");
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-/// Where data are.
+/// The source of a data snapshot.
 struct Place {
     node: NodeId,
     instance: Option<InstanceId>,
     reservation: Option<InstanceId>,
 }
 
-/// Where the data are that are wanted. An instance without a volume of its own has what the others have.
+/// Selects the source of a snapshot. Instances without their own volume are interchangeable.
 fn place(state: &State, app: &Arc<App>, wish: &DataWish) -> Result<Place, Error> {
     if app.running_import().is_some() {
         let id = &app.id;
@@ -156,9 +156,9 @@ fn place(state: &State, app: &Arc<App>, wish: &DataWish) -> Result<Place, Error>
     }
     if places.len() > 1 {
         let ids = places.iter().filter_map(|it| Some(it.instance?.to_string())).collect::<Vec<_>>().join(", ");
-        return Err(Error::NoData(format!("several instances have data of their own: name one of {ids}")));
+        return Err(Error::NoData(format!("several instances have their own data: specify one of {ids}")));
     }
-    places.pop().ok_or_else(|| Error::NoData(format!("no instance of {} runs, and none has left any", app.id)))
+    places.pop().ok_or_else(|| Error::NoData(format!("{} has no running instance and no stored data", app.id)))
 }
 
 /// Finds an instance of an app by its task ID, its instance ID, or the end of either, which `task list` prints.
@@ -172,7 +172,7 @@ fn find_instance(state: &State, app: &App, text: &str) -> Result<InstanceId, Err
     }
 }
 
-/// Asks all agents that there are.
+/// Sends `query` to all connected agents.
 pub(crate) async fn everywhere(
     api: &Api,
     query: &DataQuery,
@@ -197,6 +197,6 @@ async fn ask(api: &Api, node: &NodeId, query: DataQuery) -> Result<Vec<(DataSnap
         }
         Ok(all)
     };
-    let silence = || format!("its agent did not answer within {} s", ANSWERED_WITHIN.as_secs());
+    let silence = || format!("its agent did not respond within {} s", ANSWERED_WITHIN.as_secs());
     timeout(ANSWERED_WITHIN, all).await.unwrap_or_else(|_| Err(silence()))
 }

@@ -1,4 +1,5 @@
-//! What the routes do, one file per resource. A handler reads the request, asks the control plane, prints the answer.
+//! Request handlers, one module per resource. Each parses the request, calls the control plane and renders the
+//! response.
 
 use crate::transport::error::{Error, json};
 use crate::transport::request::Request;
@@ -13,13 +14,13 @@ use std::fmt::Write;
 use wire::from_wire::{Problems, Warning};
 use wire::{time, to_wire, v2};
 
-/// Prints an answer; the form in which handlers return it.
-#[expect(clippy::unnecessary_wraps, reason = "handlers end in it")]
+/// Returns a 200 response with a JSON body.
+#[expect(clippy::unnecessary_wraps, reason = "handlers return its result directly")]
 pub(crate) fn ok(body: &impl serde::Serialize) -> Result<Response, Error> {
     Ok(json(StatusCode::OK, body))
 }
 
-/// An answer that is sent in pieces, as they come.
+/// Returns a streaming response.
 pub(crate) fn streamed<S>(kind: &'static str, pieces: S) -> Response
 where
     S: Stream<Item = Result<Bytes, Infallible>> + Send + 'static,
@@ -27,12 +28,12 @@ where
     let mut response = Response::new(Body::from_stream(pieces));
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
-    // Proxies that collect answers would keep them back.
+    // Disable buffering in proxies.
     headers.insert("x-accel-buffering", HeaderValue::from_static("no"));
     response
 }
 
-/// Prints the answer of a change: its version, and the deployment that carries it out.
+/// Returns the response to a change: its version and deployment.
 pub(crate) fn deployment_result(status: StatusCode, applied: &Applied) -> Response {
     let body = v2::DeploymentResult {
         deployment_id: deployment_of(applied).to_string(),
@@ -43,7 +44,7 @@ pub(crate) fn deployment_result(status: StatusCode, applied: &Applied) -> Respon
     response
 }
 
-/// The deployment of a change; one that changed nothing has a name too: clients insist.
+/// Returns a change's deployment ID. A no-op gets one too, because clients require it.
 pub(crate) fn deployment_of(applied: &Applied) -> DeploymentId {
     applied.deployment.unwrap_or_else(|| DeploymentId::derive(ClusterId(0), applied.index, 0))
 }
@@ -54,12 +55,12 @@ pub(crate) fn add_deployment(response: &mut Response, id: &str) {
     }
 }
 
-/// Says where a new app is found, as the client would address it.
+/// Sets `Location` to a new app's URL.
 pub(crate) fn add_location(response: &mut Response, request: &Request, app: &AppId) {
     add_location_of(response, request, &format!("/v2/apps{app}"));
 }
 
-/// Says where something new is found, as the client would address it.
+/// Sets `Location` to `path`, using the request's scheme and host.
 pub(crate) fn add_location_of(response: &mut Response, request: &Request, path: &str) {
     let host = request.headers.get(header::HOST).and_then(|it| it.to_str().ok());
     let scheme = if request.is_secure { "https" } else { "http" };
@@ -69,11 +70,11 @@ pub(crate) fn add_location_of(response: &mut Response, request: &Request, path: 
     }
 }
 
-/// These warnings, one for each service in Consul that two apps have now, and one for each app that starts on new volumes.
+/// Adds a warning for each Consul service name that two apps now share, and for each app that starts on new volumes.
 pub(crate) fn with_shared_services(mut warnings: Vec<Warning>, applied: &Applied) -> Vec<Warning> {
     for SharedService { app, service, other } in &applied.shared_services {
-        tracing::warn!(%app, service, %other, "two apps are found under one name in Consul");
-        let message = format!("is found in Consul as '{service}', as app '{other}' is");
+        tracing::warn!(%app, service, %other, "two apps share a Consul service name");
+        let message = format!("shares the Consul service name '{service}' with app '{other}'");
         warnings.push(Warning { path: app.to_string(), message, is_void: false });
     }
     for (app, notice) in &applied.volume_notices {
@@ -83,9 +84,9 @@ pub(crate) fn with_shared_services(mut warnings: Vec<Warning>, applied: &Applied
     warnings
 }
 
-/// Names in a header what had no effect, or is not as it may have been meant.
+/// Reports warnings in a response header.
 pub(crate) fn add_warnings(response: &mut Response, warnings: &[Warning]) {
-    /// Clients and proxies take headers of some KiB.
+    /// Clients and proxies limit headers to a few KiB.
     const BYTES_MAX: usize = 2048;
     let mut text = String::new();
     for (n, it) in warnings.iter().enumerate() {
@@ -101,7 +102,7 @@ pub(crate) fn add_warnings(response: &mut Response, warnings: &[Warning]) {
     }
 }
 
-/// A text as headers may carry it: what is no visible ASCII is escaped.
+/// Escapes everything but printable ASCII, for use in a header.
 fn printable(text: &str) -> String {
     let mut printable = String::new();
     for it in text.chars() {
@@ -114,7 +115,7 @@ fn printable(text: &str) -> String {
     printable
 }
 
-/// The group, or what else has a path, that a request's URL names.
+/// Parses the group or other resource path in the request's URL.
 pub(crate) fn path_of(request: &Request) -> Result<PathId, Error> {
     PathId::parse(&request.params.path).map_err(|error| {
         let mut problems = Problems::default();
@@ -123,14 +124,14 @@ pub(crate) fn path_of(request: &Request) -> Result<PathId, Error> {
     })
 }
 
-/// Reads a version's name.
+/// Parses a version timestamp.
 pub(crate) fn parse_version(text: &str) -> Result<Version, Error> {
     time::parse(text).ok_or_else(|| {
         Error::Argument(format!("Invalid timestamp provided '{text}'. Expecting ISO-8601 datetime string."))
     })
 }
 
-/// The app that users see under this id; a pod is none.
+/// Looks up a user-visible app. Pods are excluded.
 pub(crate) fn app_of<'a>(state: &'a State, id: &AppId) -> Result<&'a ::cluster::App, Error> {
     state.live_app(id).map(AsRef::as_ref).filter(|it| is_seen(it)).ok_or_else(|| Error::no_app(id))
 }

@@ -1,4 +1,4 @@
-//! How instances are placed, checked and replaced.
+//! Parses how instances are placed, checked and replaced.
 
 use super::limits::{SECONDS_MAX, labels};
 use super::read::{Object, text};
@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 /// A field, an operator and a value.
 const WORDS_MAX: usize = 3;
 
-/// Reads what running containers need not know, of an app with these ports and volumes.
+/// Parses the settings that can change without restarting containers, for an app with these ports and volumes.
 pub(super) fn read(
     problems: &mut Problems,
     app: &Object,
@@ -52,7 +52,7 @@ pub(super) fn read(
     }
 }
 
-/// The labels by which an app talks to Ekiden.
+/// Validates the labels that configure Ekiden.
 fn check_labels(problems: &mut Problems, labels: &BTreeMap<String, String>) {
     let is_time = |it: &String| it.parse::<u64>().is_ok_and(|it| it <= SECONDS_MAX);
     if labels.get(DEADLINE_LABEL).is_some_and(|it| !is_time(it)) {
@@ -76,7 +76,7 @@ fn check_labels(problems: &mut Problems, labels: &BTreeMap<String, String>) {
         }
     }
     if labels.get(ATTEMPTS_LABEL).is_some_and(|it| it.parse::<u32>().map_or(true, |it| it == 0)) {
-        problems.invalid(&format!("/labels/{ATTEMPTS_LABEL}"), "must be a whole number of tries, at least 1");
+        problems.invalid(&format!("/labels/{ATTEMPTS_LABEL}"), "must be a whole number of attempts, at least 1");
     }
     if labels.get(TIMEOUT_LABEL).is_some_and(|it| !is_time(it) || it == "0") {
         problems.invalid(
@@ -89,15 +89,15 @@ fn check_labels(problems: &mut Problems, labels: &BTreeMap<String, String>) {
     }
 }
 
-/// How an app's data are taken, and with which they begin.
+/// Validates the labels for data snapshots and initial data.
 pub(super) fn check_data(problems: &mut Problems, spec: &AppSpec, base_ids: &[AppId]) {
     for (name, why) in wrong_data_labels(&spec.policy.labels, spec.is_resident()) {
         problems.invalid(&format!("/labels/{name}"), why);
     }
-    // Said before anything is destroyed for it.
+    // Check this now, before any volume is destroyed for it.
     let begins = spec.policy.labels.get(DATA_LABEL).and_then(|it| it.parse::<SnapshotName>().ok());
     if let Some(it) = begins.filter(|it| !std::iter::once(&spec.id).chain(base_ids).any(|id| it.is_for(id))) {
-        let why = format!("the snapshot {it} is for apps in {}: take one with a name further up", it.name.parent());
+        let why = format!("the snapshot {it} is only available to apps in {}: take one with a name in a parent group", it.name.parent());
         problems.invalid(&format!("/labels/{DATA_LABEL}"), why);
     }
 }
@@ -118,23 +118,23 @@ pub(super) fn check_release(problems: &mut Problems, spec: &AppSpec) {
     }
 }
 
-/// A job ends by itself, and there is one of it at a time.
+/// Validates a job, which runs to completion with one instance at a time.
 pub(super) fn check_job(problems: &mut Problems, spec: &AppSpec) {
     if !spec.policy.is_job() {
         return;
     }
     if spec.instances > 1 {
-        problems.invalid("/instances", "must be 1 for a job, or 0 to suspend it: it runs once at a time");
+        problems.invalid("/instances", "must be 1 for a job, or 0 to suspend it: a job runs one instance at a time");
     }
     if !spec.policy.health_checks.is_empty() {
-        problems.invalid("/healthChecks", "a job has none: it is well when it ends with exit code 0");
+        problems.invalid("/healthChecks", "are not allowed for a job: it succeeds by exiting with code 0");
     }
     if !spec.policy.readiness_checks.is_empty() {
-        problems.invalid("/readinessChecks", "a job has none: it is well when it ends with exit code 0");
+        problems.invalid("/readinessChecks", "are not allowed for a job: it succeeds by exiting with code 0");
     }
 }
 
-/// Marathon's documentation writes the words in another way than its API.
+/// Accepts both spellings, because Marathon's documentation and API differ.
 fn kill_selection(problems: &mut Problems, app: &Object) -> KillSelection {
     const WORDS: &[&str] = &["YOUNGEST_FIRST", "OLDEST_FIRST", "YoungestFirst", "OldestFirst"];
     match app.word(problems, "killSelection", WORDS) {
@@ -143,7 +143,7 @@ fn kill_selection(problems: &mut Problems, app: &Object) -> KillSelection {
     }
 }
 
-/// An app whose volumes cannot be in two places has no room for more instances than wanted.
+/// An app whose volumes cannot be attached twice defaults to no over-capacity.
 fn upgrade(problems: &mut Problems, app: &Object, is_bound: bool, is_resident: bool) -> UpgradeStrategy {
     let object = app.object(problems, "upgradeStrategy");
     let mut part = |name| {
@@ -160,7 +160,7 @@ fn upgrade(problems: &mut Problems, app: &Object, is_bound: bool, is_resident: b
         if is_resident && strategy.max_over_ppm != 0 {
             problems.invalid(
                 &object.at("maximumOverCapacity"),
-                "must be 0 for an app with persistent volumes: an instance gives its volumes to its successor",
+                "must be 0 for an app with persistent volumes: an instance hands its volumes to its replacement",
             );
         }
     }
@@ -201,7 +201,7 @@ fn delays(problems: &mut Problems, app: &Object) -> Unreachable {
     Unreachable::After { inactive_ms: inactive * 1000, expunge_ms: expunge * 1000 }
 }
 
-/// `residency`: what an app with persistent volumes has, whether it says so or not.
+/// Parses `residency`, which an app with persistent volumes gets by default.
 fn residency(problems: &mut Problems, app: &Object, is_resident: bool) -> Option<Residency> {
     const WORDS: &[&str] = &["WAIT_FOREVER", "RELAUNCH_AFTER_TIMEOUT"];
     let default = Residency { escalation_s: 3600, relaunch: false };
@@ -217,27 +217,27 @@ fn residency(problems: &mut Problems, app: &Object, is_resident: bool) -> Option
     })
 }
 
-/// `role`: one that the operator has named.
+/// Parses `role`, which must be a configured role.
 pub(super) fn role(problems: &mut Problems, object: &Object, settings: &Settings) -> String {
     let role = object.text(problems, "role").filter(|it| !it.is_empty()).unwrap_or(ANY_ROLE);
     if role != ANY_ROLE && !settings.roles.contains(role) {
         let known = known_roles(settings, "', '");
-        let error = format!("there are no roles but '{known}': leave it out, or {HOW_ROLES_COME}");
+        let error = format!("the available roles are '{known}': omit it, or {HOW_ROLES_COME}");
         problems.invalid(&object.at("role"), error);
     }
     role.to_owned()
 }
 
-/// What an operator does for a role to be known.
+/// The hint for adding a role.
 const HOW_ROLES_COME: &str =
-    "let the operator name it in the setting 'roles', and give it to nodes as their attribute 'role'";
+    "ask the operator to add it to the 'roles' setting and to set it as the 'role' attribute of nodes";
 
 fn known_roles(settings: &Settings, separator: &str) -> String {
     let known: Vec<&str> = [ANY_ROLE].into_iter().chain(settings.roles.iter().map(String::as_str)).collect();
     known.join(separator)
 }
 
-/// `acceptedResourceRoles`: with `*` among them any node will do, and the others say nothing.
+/// Parses `acceptedResourceRoles`. With `*`, any node matches and the other roles are ignored.
 pub(super) fn accepted_roles(problems: &mut Problems, object: &Object, settings: &Settings) -> Vec<String> {
     const NAME: &str = "acceptedResourceRoles";
     let roles = object.texts(problems, NAME).unwrap_or_default();
@@ -257,7 +257,7 @@ fn constraints(problems: &mut Problems, app: &Object) -> Vec<Constraint> {
         let Some(words) = words(problems, item, &path) else { continue };
         match constraint(&words) {
             Ok(constraint) if !seen.is_new(constraint.clone()) => {
-                problems.invalid(&path, "must not be given twice");
+                problems.invalid(&path, "must not be specified twice");
             }
             Ok(constraint) => {
                 constraints.push(constraint);
@@ -279,11 +279,11 @@ fn words<'a>(problems: &mut Problems, item: &'a Value, path: &str) -> Option<Vec
         problems.shape(path, "error.expected.jsstring");
         return None;
     }
-    // One more than there can be: it is told what a constraint is made of.
+    // Take one more than the maximum, so that `constraint` reports the expected form.
     items.iter().take(WORDS_MAX + 1).map(|it| text(problems, it, path, TEXT_BYTES_MAX)).collect()
 }
 
-/// One constraint; the texts are Marathon's.
+/// Parses one constraint, with Marathon's error messages.
 pub(super) fn constraint(words: &[&str]) -> Result<Constraint, String> {
     let (field, name, value) = match *words {
         [field, name] => (field, name, None),
@@ -312,7 +312,7 @@ pub(super) fn constraint(words: &[&str]) -> Result<Constraint, String> {
         }
         (Operator::Is, None) => return Err("IS requires a value".into()),
         (Operator::Is, Some(value)) if !value.bytes().all(|it| it.is_ascii_alphanumeric() || b"_/.-".contains(&it)) => {
-            return Err("IS requires a text or a number: '^[a-zA-Z0-9_/.-]*$'".into());
+            return Err("IS requires a text or number value: '^[a-zA-Z0-9_/.-]*$'".into());
         }
         _ => {}
     }
@@ -324,8 +324,8 @@ fn is_count(value: &str) -> bool {
     value.parse::<u32>().is_ok_and(|it| it > 0)
 }
 
-/// Checks what LIKE and UNLIKE say: together it has a limit. `paths` are the constraints' places. Java's look-around
-/// and back references are not available: in return nothing that is asked of a node takes long.
+/// Compiles the LIKE and UNLIKE patterns within a shared size limit. `paths` are the constraints' paths. Java's
+/// look-around and backreferences are unsupported, which keeps matching fast.
 pub(super) fn check_patterns(problems: &mut Problems, paths: &[String], constraints: &[Constraint]) {
     for (path, pattern) in paths.iter().zip(pattern::compile(constraints.iter().map(Constraint::pattern))) {
         if let Some(Err(unusable)) = pattern {

@@ -1,8 +1,8 @@
-//! Networks and ports: both dialects in, one list of ports out.
+//! Normalizes networks and ports from both Marathon formats into one list of ports.
 //!
-//! Marathon has four places for ports (`ports`, `portDefinitions`, `container.portMappings`,
-//! `container.docker.portMappings`) and three for the network (`networks`, `container.docker.network`,
-//! `ipAddress`); which ones count depends on the network. These are its rules of normalisation, in its order.
+//! Marathon has four fields for ports (`ports`, `portDefinitions`, `container.portMappings`,
+//! `container.docker.portMappings`) and three for the network (`networks`, `container.docker.network`, `ipAddress`).
+//! Which ones apply depends on the network. This module follows Marathon's normalization rules, in the same order.
 
 use super::limits::labels;
 use super::read::Object;
@@ -12,7 +12,7 @@ use cluster::{Network, PortSpec, Protocol, WantedHostPort};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// How an app is attached.
+/// An app's network and ports.
 pub(super) struct Attachment {
     pub(super) network: Network,
     pub(super) ports: Vec<PortSpec>,
@@ -21,7 +21,7 @@ pub(super) struct Attachment {
 
 /// Reads the network and the ports of an app.
 pub(super) fn read(problems: &mut Problems, app: &Object) -> Attachment {
-    // What is wrong with the container's shape has been noted where it was read first.
+    // Type errors in `container` were reported when it was first parsed.
     let container = app.object(&mut Problems::default(), "container");
     let docker = container.as_ref().and_then(|it| it.object(&mut Problems::default(), "docker"));
     let networks::Asked { network, discovery } = networks::read(problems, app, container.as_ref(), docker.as_ref());
@@ -47,7 +47,8 @@ pub(super) fn read(problems: &mut Problems, app: &Object) -> Attachment {
             let wanted = definitions.map_or(0, |it| it.len());
             if app.get("portDefinitions").is_some() && wanted > 0 {
                 let message =
-                    "port definitions only count the ports on a network of containers: use 'container.portMappings'";
+                    "on a container network, port definitions only set the number of ports: use \
+                     'container.portMappings'";
                 problems.void(&app.at("portDefinitions"), message);
             }
             while ports.len() < wanted {
@@ -71,8 +72,7 @@ fn default_port(network: &Network) -> PortSpec {
     }
 }
 
-/// A port that says nothing of a host port has one, except on a named network: there it is reached by the
-/// container's own address.
+/// A port gets a host port by default, except on a named network, where the container has its own address.
 const fn unsaid_host_port(network: &Network) -> WantedHostPort {
     match network {
         Network::Host | Network::Bridge => WantedHostPort::Any,
@@ -80,7 +80,7 @@ const fn unsaid_host_port(network: &Network) -> WantedHostPort {
     }
 }
 
-/// A port of `ipAddress.discovery`: one of the container's own address.
+/// Parses a port in `ipAddress.discovery`, which is on the container's own address.
 fn discovered(problems: &mut Problems, port: &Object) -> PortSpec {
     port.check_known(problems, &["number", "name", "protocol", "labels"]);
     PortSpec {
@@ -93,7 +93,7 @@ fn discovered(problems: &mut Problems, port: &Object) -> PortSpec {
     }
 }
 
-/// `portDefinitions`, or `ports` in the old dialect, for the host network.
+/// Parses `portDefinitions`, or the legacy `ports`, for the host network.
 fn definitions(problems: &mut Problems, app: &Object, required: bool) -> Option<Vec<PortSpec>> {
     let host_port = |port: u16| if required && port != 0 { WantedHostPort::Fixed(port) } else { WantedHostPort::Any };
     let old = app.get("ports").map(|_| old_ports(problems, app));
@@ -115,7 +115,7 @@ fn definitions(problems: &mut Problems, app: &Object, required: bool) -> Option<
     match (definitions, old) {
         (Some(definitions), Some(old)) if !old.is_empty() => {
             if definitions.iter().map(|it| it.service_port).ne(old.iter().copied()) {
-                problems.invalid(&app.at("ports"), "must be equal to the ports of 'portDefinitions', or absent");
+                problems.invalid(&app.at("ports"), "must match the ports in 'portDefinitions', or be omitted");
             }
             Some(definitions)
         }
@@ -152,7 +152,7 @@ fn old_ports(problems: &mut Problems, app: &Object) -> Vec<u16> {
         .collect()
 }
 
-/// `container.portMappings`, or `container.docker.portMappings` in the old dialect, and where they stand.
+/// Parses `container.portMappings`, or the legacy `container.docker.portMappings`, and returns its path too.
 fn mappings(
     problems: &mut Problems,
     container: Option<&Object>,
@@ -161,7 +161,7 @@ fn mappings(
 ) -> Option<(String, Vec<PortSpec>)> {
     let given = |it: &&Object| it.get("portMappings").is_some();
     let (new, old) = (container.filter(given), docker.filter(given));
-    // Clients that know both dialects write an empty list in one beside what they mean in the other.
+    // Clients that support both formats send an empty list in the one they do not use.
     let is_idle = |it: &&Object| it.get("portMappings").and_then(Value::as_array).is_some_and(Vec::is_empty);
     let (new, old) = match (new, old) {
         (Some(new), Some(old)) if is_idle(&old) => (Some(new), None),
@@ -183,7 +183,7 @@ fn mapping(problems: &mut Problems, mapping: &Object, network: &Network) -> Port
     let names = mapping.texts(problems, "networkNames").unwrap_or_default();
     let is_there = |it: &String| matches!(network, Network::Container { name, .. } if name == it);
     if !names.iter().all(is_there) {
-        problems.invalid(&mapping.at("networkNames"), "must be the name of the app's network, or absent");
+        problems.invalid(&mapping.at("networkNames"), "must be the name of the app's network, or be omitted");
     }
     let port = |problems: &mut Problems, name| mapping.int(problems, name, 0, 65_535).unwrap_or(0) as u16;
     PortSpec {
@@ -223,7 +223,7 @@ fn check_unique(problems: &mut Problems, network: &Network, ports: &[PortSpec]) 
         Network::Host => "/portDefinitions",
         Network::Bridge | Network::Container { .. } => "/container/portMappings",
     };
-    // A number may have a port of TCP and one of UDP.
+    // The same number may be used once for TCP and once for UDP.
     let (mut names, mut host_ports, mut service_ports) = (Seen::new(), SeenPorts::new(), SeenPorts::new());
     for port in ports {
         if port.name.as_ref().is_some_and(|it| !names.is_new(it)) {
@@ -232,12 +232,12 @@ fn check_unique(problems: &mut Problems, network: &Network, ports: &[PortSpec]) 
         let is_new_service = port.service_port == 0 || service_ports.are_new(port.service_port, port.protocol);
         match port.host_port {
             WantedHostPort::Fixed(number) if !host_ports.are_new(number, port.protocol) => {
-                let hint = "for both transports give one port with protocol 'udp,tcp'";
-                problems.invalid(place, format!("Ports must be unique: host port {number} is given twice; {hint}"));
+                let hint = "to use both protocols, define one port with protocol 'udp,tcp'";
+                problems.invalid(place, format!("Ports must be unique: host port {number} is specified twice; {hint}"));
             }
             _ if !is_new_service => {
                 problems
-                    .invalid(place, format!("Ports must be unique: service port {} is given twice", port.service_port));
+                    .invalid(place, format!("Ports must be unique: service port {} is specified twice", port.service_port));
             }
             _ => {}
         }

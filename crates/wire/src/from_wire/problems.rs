@@ -1,18 +1,18 @@
-//! What is wrong with an input, collected.
+//! Collects validation errors and warnings.
 
 use crate::v2::ErrorDetail;
 use crate::words::clip;
 use crate::work;
 use serde_json::{Map, Value};
 
-/// So much of what is wrong is told, and as much of what is odd; the rest is counted. More than people mend at once,
-/// and little enough that collecting them is never the work.
+/// Limit on reported errors, and separately on warnings. Further errors are only counted. This is more than anyone
+/// fixes at once, and keeps collection cheap.
 const TOLD_MAX: usize = 100;
-/// Places and texts are told up to this length, bytes: both may repeat what was sent.
+/// Length limits for paths and messages, since both may echo the input.
 const PATH_BYTES_MAX: usize = 256;
 const ERROR_BYTES_MAX: usize = 1024;
 
-/// All that is wrong with an input, and what is only odd about it.
+/// The errors and warnings for one input.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Problems {
     shape: Vec<ErrorDetail>,
@@ -23,19 +23,19 @@ pub struct Problems {
     warnings: Vec<Warning>,
 }
 
-/// Something in an input that is accepted, but perhaps not meant.
+/// Something that is accepted but may be a mistake.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Warning {
-    /// Where.
+    /// The field's path.
     pub path: String,
-    /// What is odd, and what was perhaps meant.
+    /// The issue, and what may have been intended.
     pub message: String,
-    /// It has no effect at all: refused where a request is to be read strictly.
+    /// The field has no effect at all, which is an error in strict mode.
     pub is_void: bool,
 }
 
 impl Problems {
-    /// Notes a value of the wrong type. `error` is one of Marathon's codes, such as `error.expected.jsstring`.
+    /// Records a type error. `error` is one of Marathon's codes, such as `error.expected.jsstring`.
     pub fn shape(&mut self, path: &str, error: &str) {
         self.is_misshapen = true;
         if self.is_room() {
@@ -43,36 +43,36 @@ impl Problems {
         }
     }
 
-    /// Notes a value that is not allowed.
+    /// Records an invalid value.
     pub fn invalid(&mut self, path: &str, error: impl AsRef<str>) {
         if self.is_room() {
             push(&mut self.invalid, path, error.as_ref());
         }
     }
 
-    /// Notes something without effect.
+    /// Warns about a field that has no effect.
     pub(crate) fn void(&mut self, path: &str, message: impl Into<String>) {
         self.warn("", [Warning { path: path.to_owned(), message: message.into(), is_void: true }]);
     }
 
-    /// Notes something that has its effect, but perhaps not the one that was meant.
+    /// Warns about a field that may not have the intended effect.
     pub(crate) fn odd(&mut self, path: &str, message: impl Into<String>) {
         self.warn("", [Warning { path: path.to_owned(), message: message.into(), is_void: false }]);
     }
 
-    /// Whether no more is told of what is odd: nobody need look for it.
+    /// Returns whether the warning limit is reached, so that callers can stop looking.
     pub(crate) fn has_warned_enough(&self) -> bool {
         self.warnings.len() > TOLD_MAX
     }
 
-    /// Notes every NUL character.
+    /// Records an error for every NUL character.
     pub(crate) fn nuls(&mut self, definition: &Map<String, Value>) {
         for path in crate::json::nuls(definition, TOLD_MAX) {
             self.invalid(&path, "must not contain the character U+0000");
         }
     }
 
-    /// Takes the room for one more to be told; where there is none, it is counted.
+    /// Counts an error and returns whether it is within the reporting limit.
     fn is_room(&mut self) -> bool {
         let is_room = self.n_told < TOLD_MAX;
         if is_room {
@@ -83,28 +83,28 @@ impl Problems {
         is_room
     }
 
-    /// Whether nothing is wrong; there may be warnings.
+    /// Returns whether there are no errors. There may still be warnings.
     pub fn is_empty(&self) -> bool {
         self.n_told == 0
     }
 
-    /// Whether a value has the wrong type.
+    /// Returns whether there is a type error.
     pub fn is_misshapen(&self) -> bool {
         self.is_misshapen
     }
 
-    /// What is wrong, by place: wrong types first. At the end how much more there is.
+    /// Returns the errors by path, type errors first, followed by the count of omitted ones.
     pub fn details(&self) -> Vec<ErrorDetail> {
         let more = (self.n_untold > 0).then(|| ErrorDetail::new("/", &format!("and {} more", self.n_untold)));
         self.shape.iter().chain(&self.invalid).cloned().chain(more).collect()
     }
 
-    /// What is odd.
+    /// Returns the warnings.
     pub fn warnings(&self) -> &[Warning] {
         &self.warnings
     }
 
-    /// Adds what is wrong in a part of the input; `prefix` is the part's place.
+    /// Merges the problems of a nested input at path `prefix`.
     pub fn absorb(&mut self, prefix: &str, part: Self) {
         self.is_misshapen |= part.is_misshapen;
         self.n_untold += part.n_untold;
@@ -124,14 +124,14 @@ impl Problems {
         self.warn(prefix, part.warnings);
     }
 
-    /// Adds what is odd in a part of the input; `prefix` is the part's place.
+    /// Merges the warnings of a nested input at path `prefix`.
     pub fn warn(&mut self, prefix: &str, warnings: impl IntoIterator<Item = Warning>) {
         for Warning { path, message, is_void } in warnings {
             if self.has_warned_enough() {
                 return;
             }
             let (path, message) = if self.warnings.len() == TOLD_MAX {
-                ("/".to_owned(), "there is more that is odd, or has no effect: mend the others first".to_owned())
+                ("/".to_owned(), "there is more to report, but further warnings are omitted: fix these first".to_owned())
             } else {
                 (clip(&format!("{prefix}{path}"), PATH_BYTES_MAX), clip(&message, ERROR_BYTES_MAX))
             };
@@ -139,12 +139,12 @@ impl Problems {
         }
     }
 
-    /// The value with the warnings, if nothing is wrong.
+    /// Returns `value` with the warnings if there are no errors.
     pub fn into_result<T>(self, value: T) -> Result<(T, Vec<Warning>), Self> {
         if self.is_empty() { Ok((value, self.warnings)) } else { Err(self) }
     }
 
-    /// Makes errors of what has no effect.
+    /// Turns warnings about fields with no effect into errors.
     pub fn of_void(warnings: &[Warning]) -> Self {
         let mut problems = Self::default();
         for it in warnings.iter().filter(|it| it.is_void) {
@@ -168,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_wrong_a_thousand_times_is_told_a_hundred_times_and_counted() {
+    fn limits_reported_errors_and_counts_the_rest() {
         let mut problems = Problems::default();
         for n in 0..1000 {
             problems.invalid(&format!("/args({n})"), "wrong");
@@ -177,7 +177,7 @@ mod tests {
         let details = problems.details();
         assert_eq!(details.len(), TOLD_MAX + 1);
         assert_eq!(details[TOLD_MAX], ErrorDetail::new("/", "and 901 more"));
-        assert!(problems.is_misshapen(), "though there was no room to tell it");
+        assert!(problems.is_misshapen(), "even though the error was omitted");
 
         let mut whole = Problems::default();
         whole.invalid("/id", "wrong");
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn many_errors_at_one_place_are_as_bounded() {
+    fn limits_errors_at_one_path() {
         let mut problems = Problems::default();
         for n in 0..1000 {
             problems.invalid("/args", format!("wrong {n}"));
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_repeated_of_an_input_is_short() {
+    fn truncates_echoed_input() {
         let mut problems = Problems::default();
         problems.invalid(&"ü".repeat(1_000_000), "ü".repeat(1_000_000));
         let told = &problems.details()[0];

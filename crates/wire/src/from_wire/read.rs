@@ -1,4 +1,4 @@
-//! Typed access to JSON objects: every wrong type is noted with its place, and reading goes on.
+//! Typed access to JSON objects. Type errors are recorded with their paths, and parsing continues.
 
 use super::Problems;
 use crate::limits;
@@ -6,45 +6,45 @@ use crate::work;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
-/// A JSON object and where it stands. A field of value `null` is an absent one.
+/// A JSON object and its path. A `null` field counts as absent.
 pub(super) struct Object<'a> {
     fields: &'a Map<String, Value>,
     path: String,
 }
 
 impl<'a> Object<'a> {
-    /// The whole document.
+    /// Wraps the top-level object.
     pub(super) fn root(fields: &'a Map<String, Value>) -> Self {
         Self { fields, path: String::new() }
     }
 
-    /// All of it.
+    /// Returns the underlying map.
     pub(super) fn map(&self) -> &'a Map<String, Value> {
         self.fields
     }
 
-    /// The place of a field.
+    /// Returns a field's path.
     pub(super) fn at(&self, name: &str) -> String {
         format!("{}/{name}", self.path)
     }
 
-    /// The object's own place.
+    /// Returns the object's own path.
     pub(super) fn path(&self) -> &str {
         if self.path.is_empty() { "/" } else { &self.path }
     }
 
-    /// Every field, also those of value `null`.
+    /// Iterates over all fields, including `null` ones.
     pub(super) fn fields(&self) -> impl Iterator<Item = (&'a String, &'a Value)> + use<'a> {
         self.fields.iter()
     }
 
-    /// A field's value, unless absent or `null`.
+    /// Returns a field's value unless it is absent or `null`.
     pub(super) fn get(&self, name: &str) -> Option<&'a Value> {
         work::did(1);
         self.fields.get(name).filter(|it| !it.is_null())
     }
 
-    /// Warns of fields that nobody knows, with the nearest known one.
+    /// Warns about unknown fields and suggests the closest known one.
     pub(super) fn check_known(&self, problems: &mut Problems, known: &[&str]) {
         work::did(self.fields.len());
         for name in self.fields.keys().filter(|it| !known.contains(&it.as_str())) {
@@ -56,13 +56,13 @@ impl<'a> Object<'a> {
         }
     }
 
-    /// A text, as long as [`limits`] lets it be.
+    /// Reads a string within the length set by [`limits`].
     pub(super) fn text(&self, problems: &mut Problems, name: &str) -> Option<&'a str> {
         let value = self.get(name)?;
         text(problems, value, &self.at(name), limits::text_bytes_max(name))
     }
 
-    /// A text that must be there.
+    /// Reads a required string.
     pub(super) fn required_text(&self, problems: &mut Problems, name: &str) -> Option<&'a str> {
         if self.get(name).is_none() {
             problems.shape(&self.at(name), "error.path.missing");
@@ -75,7 +75,7 @@ impl<'a> Object<'a> {
         expect(problems, value.as_bool(), &self.at(name), "error.expected.jsboolean")
     }
 
-    /// A number between two bounds, both allowed.
+    /// Reads a number in an inclusive range.
     pub(super) fn number(&self, problems: &mut Problems, name: &str, min: f64, max: f64) -> Option<f64> {
         let value = self.get(name)?;
         let number = expect(problems, value.as_f64(), &self.at(name), "error.expected.jsnumber")?;
@@ -86,7 +86,7 @@ impl<'a> Object<'a> {
         Some(number)
     }
 
-    /// A whole number between two bounds, both allowed. A fraction of zero is accepted: some clients know no others.
+    /// Reads an integer in an inclusive range. Accepts a zero fraction, because some clients only have floats.
     pub(super) fn int(&self, problems: &mut Problems, name: &str, min: u64, max: u64) -> Option<u64> {
         let value = self.get(name)?;
         let number = expect(problems, value.as_f64(), &self.at(name), "error.expected.jsnumber")?;
@@ -96,9 +96,9 @@ impl<'a> Object<'a> {
         }
         if !(min as f64..=max as f64).contains(&number) {
             let error = if number < min as f64 {
-                format!("must be {min} or more, it is {number}")
+                format!("must be {min} or more; got {number}")
             } else {
-                format!("must be {max} or less, it is {number}")
+                format!("must be {max} or less; got {number}")
             };
             problems.invalid(&self.at(name), error);
             return None;
@@ -112,20 +112,20 @@ impl<'a> Object<'a> {
         Some(Object { fields, path: self.at(name) })
     }
 
-    /// An array with as many items as [`limits`] lets it have; one with more is noted, and nobody looks at its items.
+    /// Reads an array within the length set by [`limits`]. A longer one is reported and its items are skipped.
     pub(super) fn array(&self, problems: &mut Problems, name: &str) -> Option<&'a [Value]> {
         let value = self.get(name)?;
         let items = expect(problems, value.as_array().map(Vec::as_slice), &self.at(name), "error.expected.jsarray")?;
         is_short(problems, &self.at(name), items.len(), limits::items_max(name), "items").then_some(items)
     }
 
-    /// An object whose keys are the user's own: it has as many as [`limits`] lets it have.
+    /// Reads an object with user-defined keys, within the size set by [`limits`].
     pub(super) fn entries(&self, problems: &mut Problems, name: &str) -> Option<Object<'a>> {
         let object = self.object(problems, name)?;
         is_short(problems, &object.path, object.fields.len(), limits::ENTRIES_MAX, "entries").then_some(object)
     }
 
-    /// An array of objects; items of other types are noted and left out.
+    /// Reads an array of objects. Other items are reported and skipped.
     pub(super) fn objects(&self, problems: &mut Problems, name: &str) -> Option<Vec<Object<'a>>> {
         let items = self.array(problems, name)?.iter().enumerate();
         let items = items.filter_map(|(n, item)| {
@@ -136,7 +136,7 @@ impl<'a> Object<'a> {
         Some(items.collect())
     }
 
-    /// An array of texts; items of other types are noted and left out.
+    /// Reads an array of strings. Other items are reported and skipped.
     pub(super) fn texts(&self, problems: &mut Problems, name: &str) -> Option<Vec<String>> {
         let items = self.array(problems, name)?.iter().enumerate();
         let items = items.filter_map(|(n, item)| {
@@ -146,7 +146,7 @@ impl<'a> Object<'a> {
         Some(items.collect())
     }
 
-    /// An object whose fields are all texts; others are noted and left out.
+    /// Reads a map of strings. Other values are reported and skipped.
     pub(super) fn text_map(&self, problems: &mut Problems, name: &str) -> Option<BTreeMap<String, String>> {
         let object = self.entries(problems, name)?;
         let fields = object.fields.iter().filter_map(|(key, value)| {
@@ -156,27 +156,27 @@ impl<'a> Object<'a> {
         Some(fields.collect())
     }
 
-    /// One of several words, in any case, as Marathon reads its enumerations.
+    /// Reads one of `words`, ignoring case as Marathon does for enums.
     pub(super) fn word(&self, problems: &mut Problems, name: &str, words: &[&'static str]) -> Option<&'static str> {
         let text = self.text(problems, name)?;
         let found = words.iter().find(|it| it.eq_ignore_ascii_case(text)).copied();
         if found.is_none() {
-            problems.invalid(&self.at(name), format!("must be one of {}; it is '{text}'", words.join(", ")));
+            problems.invalid(&self.at(name), format!("must be one of {}; got '{text}'", words.join(", ")));
         }
         found
     }
 }
 
-/// A text of this length at most.
+/// Reads a string of at most `bytes_max`.
 pub(super) fn text<'a>(problems: &mut Problems, value: &'a Value, path: &str, bytes_max: usize) -> Option<&'a str> {
     let text = expect(problems, value.as_str(), path, "error.expected.jsstring")?;
     is_short(problems, path, text.len(), bytes_max, "bytes").then_some(text)
 }
 
-/// Whether there are few enough of something; notes it where there are not.
+/// Returns whether `n` is within `max`, and reports an error if not.
 fn is_short(problems: &mut Problems, path: &str, n: usize, max: usize, what: &str) -> bool {
     if n > max {
-        problems.invalid(path, format!("is too long: {n} {what}, at most {max}"));
+        problems.invalid(path, format!("is too long: {n} {what}, but the limit is {max}"));
     }
     n <= max
 }
@@ -189,7 +189,7 @@ fn expect<T>(problems: &mut Problems, value: Option<T>, path: &str, error: &str)
     value
 }
 
-/// The known word that is at most a third of its letters away.
+/// Returns the closest known word, if it differs in at most a third of its letters.
 pub fn nearest<'a>(word: &str, known: &[&'a str]) -> Option<&'a str> {
     let folded = word.to_lowercase();
     known
@@ -200,7 +200,7 @@ pub fn nearest<'a>(word: &str, known: &[&'a str]) -> Option<&'a str> {
         .map(|(_, it)| it)
 }
 
-/// How many letters must be added, dropped, replaced or swapped with their neighbour (restricted edit distance).
+/// Returns the restricted edit distance: insertions, deletions, substitutions and adjacent swaps.
 fn distance(a: &str, b: &str) -> usize {
     let (a, b): (Vec<char>, Vec<char>) = (a.chars().take(64).collect(), b.chars().collect());
     let mut before_last: Vec<usize> = Vec::new();
@@ -225,7 +225,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_nearest_known_word_is_found() {
+    fn finds_nearest_known_word() {
         let known = ["instances", "cpus", "mem", "cmd", "healthChecks"];
         for (word, expect) in [
             ("instnaces", Some("instances")),

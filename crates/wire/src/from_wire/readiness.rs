@@ -1,4 +1,4 @@
-//! Readiness checks.
+//! Parses readiness checks.
 
 use super::Problems;
 use super::limits::SECONDS_MAX;
@@ -74,7 +74,7 @@ fn codes(problems: &mut Problems, object: &Object) -> Vec<u16> {
         let path = format!("{}({n})", object.at(NAME));
         match item.as_f64().filter(|it| it.fract() == 0.0) {
             Some(code) if !(100.0..=999.0).contains(&code) => problems.invalid(&path, "must be between 100 and 999"),
-            Some(code) if !seen.is_new(code as u16) => problems.invalid(&path, "must not be given twice"),
+            Some(code) if !seen.is_new(code as u16) => problems.invalid(&path, "must not be specified twice"),
             Some(code) => codes.push(code as u16),
             None if Value::is_number(item) => problems.shape(&path, "error.expected.int"),
             None => problems.shape(&path, "error.expected.jsnumber"),

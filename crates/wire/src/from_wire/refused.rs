@@ -1,12 +1,12 @@
-//! Parts of Marathon's app definition that Ekiden does not have: accepted where they say nothing, refused where they
-//! ask for something, never dropped in silence.
+//! Marathon fields that Ekiden does not support. Empty values are accepted and anything else is rejected, so nothing is
+//! silently dropped.
 
 use super::Problems;
 use super::read::Object;
 use cluster::Resources;
 use serde_json::Value;
 
-/// Every field of an app that Marathon 1.11 or an earlier one knows, in either dialect.
+/// All app fields of Marathon 1.11 and earlier, in both formats.
 pub const KNOWN: &[&str] = &[
     "id",
     "acceptedResourceRoles",
@@ -50,7 +50,7 @@ pub const KNOWN: &[&str] = &[
     "user",
     "version",
     "versionInfo",
-    // Printed beside the definition; a user who puts back what was read means nothing by them.
+    // Read-only fields, ignored so that a `GET` response can be sent back.
     "deployments",
     "lastTaskFailure",
     "readinessCheckResults",
@@ -64,38 +64,38 @@ pub const KNOWN: &[&str] = &[
     "tasksUnhealthy",
 ];
 
-/// Fields of an app, why they are not there, and what to use instead.
+/// Unsupported app fields, with the reason and an alternative.
 const OF_APP: &[(&str, &str)] = &[
-    ("storeUrls", "there is no store of artifacts: give the files' addresses in 'fetch'"),
-    ("check", "nothing would follow from its result: use 'healthChecks'"),
-    ("executor", "there are no executors: leave it empty, every app runs in a Docker container"),
-    ("executorResources", "there are no executors: add what is needed to 'cpus', 'mem' and 'disk'"),
-    ("gpus", "GPUs are not counted: hold the app to nodes with one by a constraint on their attributes"),
+    ("storeUrls", "there is no artifact store: list the URLs in 'fetch'"),
+    ("check", "its result would have no effect: use 'healthChecks'"),
+    ("executor", "there are no executors: leave it empty, since every app runs in a Docker container"),
+    ("executorResources", "there are no executors: add the resources to 'cpus', 'mem' and 'disk'"),
+    ("gpus", "GPUs are not scheduled: use a constraint on node attributes to place the app on nodes with one"),
 ];
 
-/// Fields of `container.docker`, why they are not there, and what to use instead.
+/// Unsupported `container.docker` fields, with an alternative.
 const OF_DOCKER: &[(&str, &str)] =
-    &[("credential", "say it by 'pullConfig', or by a secret named 'docker-config' for all apps of a group")];
+    &[("credential", "use 'pullConfig', or a secret named 'docker-config' for all apps in a group")];
 
-/// Refuses what an app asks for and Ekiden does not have.
+/// Rejects unsupported app fields.
 pub(super) fn check(problems: &mut Problems, app: &Object) {
     check_all(problems, app, OF_APP);
 }
 
-/// Refuses what a container asks for and Docker does not do for Ekiden.
+/// Rejects unsupported `linuxInfo` settings.
 pub(super) fn check_container(problems: &mut Problems, container: &Object) {
     let Some(info) = container.object(problems, "linuxInfo") else { return };
     info.check_known(problems, &["seccomp", "ipcInfo"]);
     if let Some(seccomp) = info.object(problems, "seccomp") {
         seccomp.check_known(problems, &["profileName", "unconfined"]);
         if seccomp.boolean(problems, "unconfined") == Some(true) || seccomp.get("profileName").is_some() {
-            problems.invalid(seccomp.path(), "containers have Docker's own seccomp profile: leave it out");
+            problems.invalid(seccomp.path(), "containers use Docker's default seccomp profile: omit it");
         }
     }
     if let Some(ipc) = info.object(problems, "ipcInfo") {
         ipc.check_known(problems, &["mode", "shmSize"]);
         if ipc.word(problems, "mode", &["PRIVATE", "SHARE_PARENT"]) == Some("SHARE_PARENT") {
-            problems.invalid(&ipc.at("mode"), "every container has an IPC namespace of its own: leave it out");
+            problems.invalid(&ipc.at("mode"), "every container has its own IPC namespace: omit it");
         }
         if ipc.get("shmSize").is_some() {
             problems.invalid(&ipc.at("shmSize"), "use the Docker parameter 'shm-size'");
@@ -103,25 +103,24 @@ pub(super) fn check_container(problems: &mut Problems, container: &Object) {
     }
 }
 
-/// Refuses what a Docker container asks for and Ekiden does not have.
+/// Rejects unsupported `container.docker` fields.
 pub(super) fn check_docker(problems: &mut Problems, docker: &Object) {
     check_all(problems, docker, OF_DOCKER);
 }
 
-/// Refuses limits that are not those that there are: cpus are shared without a limit, memory is limited to what is
-/// asked for.
+/// Rejects `resourceLimits` that differ from the actual ones: CPU is unlimited, and memory is limited to `mem`.
 pub(super) fn check_limits(problems: &mut Problems, app: &Object, resources: &Resources) {
     let Some(limits) = app.object(problems, "resourceLimits") else { return };
     limits.check_known(problems, &["cpus", "mem"]);
     let is_unlimited = |it: &Value| it.as_str().is_some_and(|it| it.eq_ignore_ascii_case("unlimited"));
     if limits.get("cpus").is_some_and(|it| !is_unlimited(it)) {
-        let error = "cpus are shared by their weight and have no limit: leave it out, or say \"unlimited\"";
+        let error = "CPUs are shared by weight and have no limit: omit it, or use \"unlimited\"";
         problems.invalid(&limits.at("cpus"), error);
     }
     let mib = resources.memory_bytes as f64 / 1_048_576.0;
     let is_asked_for = |it: &Value| it.as_f64().is_some_and(|it| (it - mib).abs() < 1e-6);
     if limits.get("mem").is_some_and(|it| !is_asked_for(it)) {
-        problems.invalid(&limits.at("mem"), "memory is limited to what 'mem' asks for: leave it out");
+        problems.invalid(&limits.at("mem"), "the memory limit is always 'mem': omit it");
     }
 }
 
@@ -133,7 +132,7 @@ pub(super) fn check_all(problems: &mut Problems, object: &Object, refused: &[(&s
     }
 }
 
-/// Whether a value asks for nothing. Marathon's executor `//cmd` is the one that runs a command.
+/// Returns whether a value is empty or a default. `//cmd` is Marathon's default command executor.
 fn is_neutral(name: &str, value: &Value) -> bool {
     match value {
         Value::Null | Value::Bool(false) => true,

@@ -1,4 +1,4 @@
-//! A release, as a build tells of it.
+//! Parses releases submitted by CI builds.
 
 use super::Problems;
 use super::lock::without_void;
@@ -10,10 +10,10 @@ use crate::v3::ReleaseContent;
 use cluster::{Provenance, RELEASE_BYTES_MAX, Release, Timestamp};
 use serde_json::{Map, Value};
 
-/// Reads the body of `PUT /v3/releases/{id}`.
+/// Parses the body of `PUT /v3/releases/{id}`.
 ///
 /// # Errors
-/// Everything that is wrong with it.
+/// Returns all validation errors.
 pub fn release(name: &str, body: &Map<String, Value>) -> Result<Release, Problems> {
     let mut problems = Problems::default();
     let object = Object::root(body);
@@ -43,7 +43,7 @@ pub fn release(name: &str, body: &Map<String, Value>) -> Result<Release, Problem
     }
     let packed = pack(&content);
     if packed.len() > RELEASE_BYTES_MAX {
-        problems.invalid("/content", format!("must have no more than {RELEASE_BYTES_MAX} bytes when it is packed"));
+        problems.invalid("/content", format!("must be at most {RELEASE_BYTES_MAX} bytes after compression"));
     }
     let provenance = Provenance {
         git: object.object(&mut problems, "git").map(|it| commit(&mut problems, &it)).unwrap_or_default(),
@@ -60,7 +60,7 @@ pub fn release(name: &str, body: &Map<String, Value>) -> Result<Release, Problem
     without_void(problems, release)
 }
 
-/// What is in a release; nothing of what cannot be read.
+/// Decodes a release's content, or returns `None` if it is invalid.
 pub fn unpacked(content: &[u8]) -> Option<ReleaseContent> {
     unpack(content)
 }
@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn a_release_is_read_and_told_as_it_was() {
+    fn release_round_trips() {
         let content = json!({ "notes": "# 1.4.0", "file": "project: pay", "images": { "api": "api:1@sha256:a" } });
         let body = json!({ "content": content, "committedAt": "2026-12-24T12:00:00Z", "git": { "sha": "abc" } });
         let read = release("1.4.0", body.as_object().unwrap()).unwrap();

@@ -1,4 +1,4 @@
-//! A run policy, as an admin asks for it.
+//! Parses run policies.
 
 use super::Problems;
 use super::limits::{BYTES_PER_MIB, MIB_MAX};
@@ -8,14 +8,14 @@ use cluster::{Grants, Quota, RunPolicy};
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 
-/// Reads the body of `PUT /v3/policies/{id}`.
+/// Parses the body of `PUT /v3/policies/{id}`.
 ///
 /// # Errors
-/// Everything that is wrong with it; also what has no effect: a rule that is mistyped would protect nobody.
+/// Returns all validation errors. Fields with no effect are errors too, because a mistyped rule would not be enforced.
 pub fn run_policy(body: &Map<String, Value>) -> Result<RunPolicy, Problems> {
     let mut problems = Problems::default();
     let object = Object::root(body);
-    // What was read can be put back.
+    // Accept read-only fields so that a `GET` response can be sent back.
     object.check_known(
         &mut problems,
         &["registries", "digests", "networks", "parameters", "noRoot", "hostVolumes", "quota", "path", "used"],
@@ -25,14 +25,14 @@ pub fn run_policy(body: &Map<String, Value>) -> Result<RunPolicy, Problems> {
     let parameters = set("parameters");
     for entry in parameters.iter().flatten().filter(|it| !Grants::is_known(it)) {
         let error =
-            format!("'{entry}' is no option of Docker's that needs to be allowed: docs/configuration.md has them");
+            format!("'{entry}' is not a restricted Docker option: see the configuration reference for the list");
         problems.invalid("/parameters", error);
     }
     for path in host_volumes.iter().flatten().filter(|it| !it.starts_with('/') || it.split('/').any(|it| it == "..")) {
-        problems.invalid("/hostVolumes", format!("'{path}' is not the whole path of a directory"));
+        problems.invalid("/hostVolumes", format!("'{path}' is not an absolute directory path"));
     }
     for host in registries.iter().flatten().filter(|it| it.is_empty() || it.contains('/')) {
-        let error = format!("'{host}' is no registry's name, such as 'registry.example:5000'");
+        let error = format!("'{host}' is not a registry host such as 'registry.example:5000'");
         problems.invalid("/registries", error);
     }
     let quota = object.object(&mut problems, "quota").map_or_else(Quota::default, |it| quota(&mut problems, &it));
@@ -50,7 +50,7 @@ pub fn run_policy(body: &Map<String, Value>) -> Result<RunPolicy, Problems> {
         return Ok(policy);
     }
     let mut problems = Problems::default();
-    problems.invalid("/", "it says nothing: `ekiden policy rm` removes a run policy");
+    problems.invalid("/", "the policy is empty: use `ekiden policy rm` to remove a run policy");
     Err(problems)
 }
 

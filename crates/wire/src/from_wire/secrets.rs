@@ -1,4 +1,4 @@
-//! Secrets: a value that somebody sets, and those that an app names.
+//! Parses secret values and the secret references in apps.
 
 use super::Problems;
 use super::lock::without_void;
@@ -10,19 +10,19 @@ use cluster::{AppId, Clear, PathId, SECRET_BYTES_MAX, SECRETS_OF_APP_MAX, Secret
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
-/// What `PUT /v3/secrets/{id}` asks for.
+/// A `PUT /v3/secrets/{id}` request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Setting {
     /// The value.
     pub value: Clear,
-    /// Whether the apps that have the secret get it at once.
+    /// Whether to restart the apps that use the secret.
     pub restart: bool,
 }
 
-/// Reads the body of `PUT /v3/secrets/{id}`. No problem that is told has a part of the value.
+/// Parses the body of `PUT /v3/secrets/{id}`. Errors never include any part of the value.
 ///
 /// # Errors
-/// Everything that is wrong with it.
+/// Returns all validation errors.
 pub fn secret(body: &Map<String, Value>) -> Result<Setting, Problems> {
     let mut problems = Problems::default();
     let object = Object::root(body);
@@ -35,28 +35,28 @@ pub fn secret(body: &Map<String, Value>) -> Result<Setting, Problems> {
     let value = match (plain, encoded) {
         (Some(plain), None) => plain.as_bytes().to_vec(),
         (None, Some(encoded)) => STANDARD.decode(encoded).unwrap_or_else(|_| {
-            problems.invalid("/base64", "must be base64, with its padding");
+            problems.invalid("/base64", "must be padded base64");
             vec![0]
         }),
         _ if problems.is_empty() => {
-            problems.invalid("/", "must have 'value', which is a text, or 'base64', and not both");
+            problems.invalid("/", "must have exactly one of 'value' (a string) and 'base64'");
             vec![0]
         }
         _ => vec![0],
     };
     if value.is_empty() {
-        problems.invalid("/", "the value is empty: `ekiden secret rm` removes a secret");
+        problems.invalid("/", "the value is empty: use `ekiden secret rm` to remove a secret");
     } else if value.len() > SECRET_BYTES_MAX {
-        problems.invalid("/", format!("the value is too long: {} bytes, at most {SECRET_BYTES_MAX}", value.len()));
+        problems.invalid("/", format!("the value is too long: {} bytes, but the limit is {SECRET_BYTES_MAX}", value.len()));
     }
     let restart = object.boolean(&mut problems, "restart").unwrap_or(false);
     without_void(problems, Setting { value: Clear::new(value), restart })
 }
 
-/// The secrets that an app or a pod names, by the names that it gives them.
+/// The secrets that an app or pod declares, by local name.
 pub(super) type Named = BTreeMap<String, PathId>;
 
-/// Reads `secrets` of an app or a pod.
+/// Parses the `secrets` of an app or pod.
 pub(super) fn named(problems: &mut Problems, object: &Object, id: &AppId, base_ids: &[AppId]) -> Named {
     let Some(all) = object.entries(problems, "secrets") else { return Named::new() };
     let mut named = Named::new();
@@ -66,11 +66,11 @@ pub(super) fn named(problems: &mut Problems, object: &Object, id: &AppId, base_i
         if name.is_empty() {
             problems.invalid(&all.at(name), "must have a name");
         }
-        // What is wrong here is no reason to call its uses wrong as well.
+        // Keep an invalid entry so that references to it do not cause further errors.
         named.insert(name.clone(), source(problems, &secret, id, base_ids).unwrap_or_else(PathId::root));
     }
     if named.len() > SECRETS_OF_APP_MAX {
-        problems.invalid(all.path(), format!("is too long: {} entries, at most {SECRETS_OF_APP_MAX}", named.len()));
+        problems.invalid(all.path(), format!("is too long: {} entries, but the limit is {SECRETS_OF_APP_MAX}", named.len()));
     }
     named
 }
@@ -91,20 +91,21 @@ fn source(problems: &mut Problems, secret: &Object, id: &AppId, base_ids: &[AppI
     if !std::iter::once(id).chain(base_ids).any(|it| Secret::is_for(&path, it)) {
         let group = path.parent();
         let why = format!(
-            "'{path}' is for apps in the group '{group}': an app has secrets of its own group and of those around it"
+            "'{path}' is for apps in the group '{group}': an app can only use secrets of its own group and its \
+             parent groups"
         );
         problems.invalid(&secret.at("source"), why);
     }
     Some(path)
 }
 
-/// Reads which secret is meant where one is used; it must be among those that are named.
+/// Parses a reference to a secret, which must be declared.
 pub(super) fn used(problems: &mut Problems, object: &Object, named: &Named) -> Option<String> {
     let name = object.required_text(problems, "secret")?;
     if !named.contains_key(name) {
         problems.invalid(
             object.path(),
-            format!("references an undefined secret named '{name}': 'secrets' says which one it is"),
+            format!("references an undefined secret named '{name}': declare it in 'secrets'"),
         );
     }
     Some(name.to_owned())

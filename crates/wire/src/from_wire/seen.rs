@@ -1,11 +1,11 @@
-//! What stands twice in a list.
+//! Duplicate detection.
 
 use crate::work;
 use cluster::Protocol;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
-/// The items of a list that were met so far. Every comparison between items of one list is made here.
+/// The items of a list seen so far. All comparisons between list items go through this type.
 pub(super) struct Seen<T>(BTreeSet<Counted<T>>);
 
 impl<T: Ord> Seen<T> {
@@ -13,12 +13,12 @@ impl<T: Ord> Seen<T> {
         Self(BTreeSet::new())
     }
 
-    /// Takes an item in; false where it was there before.
+    /// Inserts an item. Returns false if it was already present.
     pub(super) fn is_new(&mut self, item: T) -> bool {
         self.0.insert(Counted(item))
     }
 
-    /// Whether an item was met.
+    /// Returns whether an item has been seen.
     pub(super) fn has(&self, item: T) -> bool {
         self.0.contains(&Counted(item))
     }
@@ -30,7 +30,7 @@ impl<T: Ord> FromIterator<T> for Seen<T> {
     }
 }
 
-/// The numbers of ports that were met so far, each transport by itself.
+/// The port numbers seen so far, per protocol.
 pub(super) struct SeenPorts {
     tcp: Seen<u16>,
     udp: Seen<u16>,
@@ -41,7 +41,7 @@ impl SeenPorts {
         Self { tcp: Seen::new(), udp: Seen::new() }
     }
 
-    /// Takes a port in; false where its number was there before for one of its transports.
+    /// Inserts a port. Returns false if its number was already used with one of its protocols.
     pub(super) fn are_new(&mut self, number: u16, protocol: Protocol) -> bool {
         let by_tcp = !protocol.has_tcp() || self.tcp.is_new(number);
         let by_udp = !protocol.has_udp() || self.udp.is_new(number);

@@ -1,4 +1,5 @@
-//! Tokens as users ask for them. Unknown fields are refused: who mistypes a scope would give away all.
+//! Parses token and login requests. Unknown fields are errors, because a mistyped scope would grant access to
+//! everything.
 
 use super::Problems;
 use super::lock::without_void;
@@ -7,17 +8,17 @@ use crate::time;
 use cluster::{PathId, Principal, Role, Sum, TokenTerms};
 use serde_json::{Map, Value};
 
-/// No longer text is looked at as a token.
+/// Length limit for a token.
 const TOKEN_BYTES_MAX: usize = 256;
-/// No provider's code is longer: browsers carry them in addresses.
+/// Length limit for an authorization code, which must fit in a URL.
 const CODE_BYTES_MAX: usize = 8 * 1024;
-/// No device asks more seldom, seconds.
+/// The longest device polling interval, in seconds.
 const INTERVAL_S_MAX: u64 = 60;
 
-/// Reads the body of `POST /v3/tokens`. The sum of the token is for the caller to fill in.
+/// Parses the body of `POST /v3/tokens`. The caller fills in the token's hash.
 ///
 /// # Errors
-/// Everything that is wrong with it.
+/// Returns all validation errors.
 pub fn token(body: &Map<String, Value>) -> Result<TokenTerms, Problems> {
     let mut problems = Problems::default();
     let object = Object::root(body);
@@ -25,9 +26,9 @@ pub fn token(body: &Map<String, Value>) -> Result<TokenTerms, Problems> {
     let name = object.required_text(&mut problems, "name").unwrap_or_default().trim().to_owned();
     if !name.is_empty() && !Principal::is_name(&name) {
         let max = Principal::NAME_CHARS_MAX;
-        problems.invalid("/name", format!("must have at most {max} characters, and only those that can be seen"));
+        problems.invalid("/name", format!("must be at most {max} printable characters"));
     } else if name.is_empty() && body.contains_key("name") {
-        problems.invalid("/name", "must say whose it is to be");
+        problems.invalid("/name", "must name the token's owner");
     }
     let role = object.word(&mut problems, "role", &Role::ALL.map(Role::name)).and_then(Role::parse);
     let scope = object.text(&mut problems, "scope").map_or_else(
@@ -37,7 +38,7 @@ pub fn token(body: &Map<String, Value>) -> Result<TokenTerms, Problems> {
     let for_ms = object.text(&mut problems, "for").and_then(|it| match time::parse_duration(it) {
         Ok(lasts) if lasts.as_millis() > 0 => Some(u64::try_from(lasts.as_millis()).unwrap_or(u64::MAX)),
         Ok(_) => {
-            problems.invalid("/for", "must be a while");
+            problems.invalid("/for", "must be a positive duration");
             None
         }
         Err(error) => {
@@ -59,27 +60,27 @@ pub fn token(body: &Map<String, Value>) -> Result<TokenTerms, Problems> {
     without_void(problems, terms)
 }
 
-/// Reads the body of `POST /v3/session`: a token.
+/// Parses the token in the body of `POST /v3/session`.
 ///
 /// # Errors
-/// There is none.
+/// Fails if it is missing.
 pub fn session(body: &Map<String, Value>) -> Result<String, Problems> {
     let [token] = codes(body, ["token"], TOKEN_BYTES_MAX, &[])?;
     Ok(token)
 }
 
-/// Reads the body of `POST /v3/login/code`: the code, and the state.
+/// Parses the code and state in the body of `POST /v3/login/code`.
 ///
 /// # Errors
-/// One of them is missing.
+/// Fails if either is missing.
 pub fn login(body: &Map<String, Value>) -> Result<[String; 2], Problems> {
     codes(body, ["code", "state"], CODE_BYTES_MAX, &[])
 }
 
-/// Reads the body of `POST /v3/login/device/look`: the device's code, and the interval that it keeps, seconds.
+/// Parses the device code and the polling interval in seconds from the body of `POST /v3/login/device/look`.
 ///
 /// # Errors
-/// There is no code.
+/// Fails if the code is missing.
 pub fn device(body: &Map<String, Value>) -> Result<(String, Option<u64>), Problems> {
     let mut problems = Problems::default();
     let interval_s = Object::root(body).int(&mut problems, "intervalSeconds", 1, INTERVAL_S_MAX);
@@ -87,7 +88,7 @@ pub fn device(body: &Map<String, Value>) -> Result<(String, Option<u64>), Proble
     without_void(problems, (code, interval_s))
 }
 
-/// Texts that programs have made, and that must all be there.
+/// Reads required machine-generated strings.
 fn codes<const N: usize>(
     body: &Map<String, Value>,
     names: [&str; N],
@@ -100,7 +101,7 @@ fn codes<const N: usize>(
     let codes = names.map(|name| {
         let code = object.required_text(&mut problems, name).unwrap_or_default().trim().to_owned();
         if code.len() > bytes_max {
-            problems.invalid(&object.at(name), "is longer than any of its kind");
+            problems.invalid(&object.at(name), "is too long");
         }
         code
     });

@@ -1,4 +1,4 @@
-//! Updates of apps: what a `PUT` or `PATCH` asks for, and the definition that comes of it.
+//! Parses app `PUT` and `PATCH` requests and merges them into the current definition.
 
 use super::read::Object;
 use super::seen::Seen;
@@ -8,29 +8,30 @@ use crate::time;
 use cluster::{AppId, AppSpec, Version};
 use serde_json::{Map, Value};
 
-/// What an update asks for.
+/// A requested app update.
 #[derive(Debug)]
 pub enum Update {
-    /// A definition: whole, or to be merged with what is there.
+    /// A complete definition, or fields to merge into the current one.
     Define(Map<String, Value>),
-    /// The stored version of this name.
+    /// A rollback to this stored version.
     RollBack(Version),
 }
 
-/// How `null` in an update is meant.
+/// The meaning of `null` in an update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Merge {
-    /// As absent: the field stays (`PUT` and `PATCH` of plain JSON, as Marathon does).
+    /// The field is unchanged. Used for plain JSON `PUT` and `PATCH`, as in Marathon.
     NullKeeps,
-    /// As the wish for the default, at any depth; objects are merged (`application/merge-patch+json`, RFC 7396).
+    /// The field is reset to its default, and objects are merged recursively (`application/merge-patch+json`, RFC
+    /// 7396).
     NullUnsets,
 }
 
-/// Reads an app update. `current` is the version that the app has now: naming it together with other fields means
-/// "if nothing has changed".
+/// Parses an app update. A `version` equal to `current`, together with other fields, makes the update conditional on
+/// that version.
 ///
 /// # Errors
-/// A version together with other fields, unless it is `current`; a version that is no time.
+/// Fails if the version is not a timestamp, or is combined with other fields and is not `current`.
 pub fn one_update(update: Map<String, Value>, current: Option<Version>) -> Result<Update, Problems> {
     let mut problems = Problems::default();
     let object = Object::root(&update);
@@ -45,17 +46,18 @@ pub fn one_update(update: Map<String, Value>, current: Option<Version>) -> Resul
         Some(version) if Some(version) == current => return Ok(Update::Define(update)),
         Some(_) => problems.invalid(
             "/",
-            "The 'version' field may only be combined with the 'id' field. (Other fields may stand beside the version that the app has now; it has another one.)",
+            "The 'version' field may only be combined with the 'id' field. (Other fields are allowed with the app's \
+             current version, but this is not the current version.)",
         ),
     }
     Err(problems)
 }
 
-/// The definition that is there in another number of instances, where an update asks for nothing else; all that was
-/// accepted is not read once more for it.
+/// Returns `current` with a new instance count if the update changes nothing else. This avoids revalidating the whole
+/// definition.
 ///
 /// # Errors
-/// The app cannot have so many.
+/// Fails if the count exceeds the app's limit.
 pub fn scaled(current: &AppSpec, update: &Map<String, Value>) -> Result<Option<AppSpec>, Problems> {
     let is_id = |it: &Value| it.as_str().is_some_and(|it| AppId::parse(it).is_ok_and(|it| it == current.id));
     let asks_only = update.iter().all(|(name, it)| match name.as_str() {
@@ -75,17 +77,17 @@ pub fn scaled(current: &AppSpec, update: &Map<String, Value>) -> Result<Option<A
     if problems.is_empty() { Ok(Some(spec)) } else { Err(problems) }
 }
 
-/// App updates as they were given, by app.
+/// Unparsed app updates with their IDs.
 pub type Updates = Vec<(AppId, Map<String, Value>)>;
 
-/// Reads an array of app updates; each must have an id, and none twice.
+/// Parses an array of app updates, each with a unique ID.
 ///
 /// # Errors
-/// Everything that is wrong with the ids.
+/// Returns all errors in the IDs.
 pub fn updates(body: Vec<Value>) -> Result<Updates, Problems> {
     let mut problems = Problems::default();
     if body.len() > APPS_MAX {
-        problems.invalid("/", format!("is too long: {} items, at most {APPS_MAX}", body.len()));
+        problems.invalid("/", format!("is too long: {} items, but the limit is {APPS_MAX}", body.len()));
         return Err(problems);
     }
     let (mut updates, mut seen) = (Updates::new(), Seen::new());
@@ -97,7 +99,7 @@ pub fn updates(body: Vec<Value>) -> Result<Updates, Problems> {
         };
         match super::app_id(&update) {
             Ok(id) if !seen.is_new(id.clone()) => {
-                problems.invalid(&format!("{prefix}/id"), format!("'{id}' is given twice"));
+                problems.invalid(&format!("{prefix}/id"), format!("'{id}' is specified twice"));
             }
             Ok(id) => updates.push((id, update)),
             Err(part) => problems.absorb(&prefix, part),
@@ -106,11 +108,11 @@ pub fn updates(body: Vec<Value>) -> Result<Updates, Problems> {
     if problems.is_empty() { Ok(updates) } else { Err(problems) }
 }
 
-/// What replaces what: a field of the old dialect takes the place of the one that is printed in the new.
+/// Legacy fields, and the current-format fields that they replace in an update.
 const REPLACES: &[(&str, &str)] = &[("ports", "portDefinitions"), ("uris", "fetch"), ("ipAddress", "networks")];
 
-/// Merges an update over the definition as printed. Top-level fields only, as Marathon does: `env`, `labels` and
-/// `container` are replaced whole; with [`Merge::NullUnsets`] objects are merged at every depth.
+/// Merges an update into the rendered definition. As in Marathon, top-level fields such as `env`, `labels` and
+/// `container` are replaced whole. With [`Merge::NullUnsets`], objects are merged recursively.
 pub fn merge(mut current: Map<String, Value>, mut update: Map<String, Value>, mode: Merge) -> Map<String, Value> {
     drop_idle(&mut update);
     let is = |value: &Value, word: &str| value.as_str().is_some_and(|it| it.eq_ignore_ascii_case(word));
@@ -123,17 +125,17 @@ pub fn merge(mut current: Map<String, Value>, mut update: Map<String, Value>, mo
     let declared = update.get("networks").is_some_and(|it| it.as_array().is_some_and(|it| !it.is_empty()));
     let leaves_host = is(docker_network, "BRIDGE") || is(docker_network, "USER");
     if has_address || leaves_host || (declared && !is(mode_of_first, "host")) {
-        // They were for the host network that the app leaves.
+        // These belonged to the host network, which the app is leaving.
         current.remove("portDefinitions");
     }
     let volumes = update.get("container").and_then(|it| it.get("volumes")?.as_array());
     if update.get("container").is_some_and(Value::is_object)
         && !volumes.into_iter().flatten().any(|it| it["persistent"].is_object())
     {
-        // It belongs to the volumes that go.
+        // This belonged to the persistent volumes that are being removed.
         current.remove("residency");
     }
-    // What was there goes before anything of the update comes: two fields of the update never meet each other here.
+    // Remove replaced fields before merging, so that fields of the update never remove each other.
     for (old, new) in REPLACES {
         if update.get(*old).is_some_and(|it| !it.is_null()) {
             current.remove(*new);
@@ -149,8 +151,7 @@ pub fn merge(mut current: Map<String, Value>, mut update: Map<String, Value>, mo
     current
 }
 
-/// Drops fields of the old dialect that ask for nothing: empty `uris` never do, empty `ports` do not beside
-/// `portDefinitions`. Clients that know both dialects write them.
+/// Drops an empty `uris`, and an empty `ports` next to `portDefinitions`. Clients that support both formats send them.
 fn drop_idle(update: &mut Map<String, Value>) {
     let is_empty = |it: &Value| it.as_array().is_some_and(Vec::is_empty);
     if update.get("uris").is_some_and(is_empty) {
@@ -161,8 +162,7 @@ fn drop_idle(update: &mut Map<String, Value>) {
     }
 }
 
-/// One field of a merge patch: `null` removes it, an object is merged with the one that is there, anything else
-/// replaces it.
+/// Applies one field of a merge patch: `null` removes it, an object is merged, and anything else replaces it.
 fn patch_field(target: &mut Map<String, Value>, name: String, patch: Value) {
     match patch {
         Value::Null => drop(target.remove(&name)),
@@ -186,7 +186,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn merge_patches_do_what_the_rfc_lists() {
+    fn merge_patch_matches_rfc_examples() {
         for (target, patch, expect) in [
             (json!({ "a": "b" }), json!({ "a": "c" }), json!({ "a": "c" })),
             (json!({ "a": "b" }), json!({ "b": "c" }), json!({ "a": "b", "b": "c" })),
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn plain_updates_replace_top_level_fields_and_pass_null_over() {
+    fn plain_update_replaces_top_level_fields_and_ignores_null() {
         let target = json!({ "a": { "b": 1, "c": 2 }, "d": 3 });
         let patch = json!({ "a": { "b": 4 }, "d": null });
         let (Value::Object(there), Value::Object(update)) = (target, patch) else { unreachable!() };
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn the_new_dialect_wins_over_an_idle_old_one_whatever_stands_first() {
+    fn empty_legacy_field_is_ignored_in_any_order() {
         let there = || json!({ "portDefinitions": [{ "port": 1 }], "fetch": [{ "uri": "a" }], "networks": [1] });
         let merged = |update: &[(&str, Value)], mode| {
             let (Value::Object(there), update) = (there(), update.iter()) else { unreachable!() };

@@ -1,4 +1,4 @@
-//! Volumes of a container: directories of the node, directories that Ekiden keeps, volumes of a Docker driver, secrets.
+//! Parses container volumes: host, persistent, external (Docker driver) and secret.
 
 use super::read::Object;
 use super::secrets::{Named, used};
@@ -14,7 +14,7 @@ const KNOWN_OF_EXTERNAL: &[&str] = &["provider", "name", "options", "size", "sha
 const MIB_MAX: u64 = 1 << 30;
 /// The option that names the driver.
 pub(crate) const DRIVER: &str = "dvdi/driver";
-/// The option that holds the size, which is a field of its own on the wire.
+/// The option that stores the size, which is a separate field in the API.
 pub(crate) const SIZE: &str = "dvdi/size";
 
 /// Reads `volumes` of a container.
@@ -48,19 +48,19 @@ pub(super) fn read(
     volumes
 }
 
-/// What is in the sandbox, and may be mounted at a second place.
+/// The sandbox contents that a host volume may mount at another path.
 struct Sandbox<'a> {
     /// The names of persistent volumes.
     kept: Seen<&'a str>,
-    /// The names of files that are fetched.
+    /// The names of fetched files.
     fetched: Seen<&'a str>,
-    /// Whether an archive is unpacked: nobody knows the names in it.
+    /// Whether an archive is extracted, so that the file names are unknown.
     is_unpacked: bool,
 }
 
 impl Sandbox<'_> {
-    /// Whether a relative path can be there: a persistent volume, a file that is fetched, or anything at all where an
-    /// archive is unpacked.
+    /// Returns whether a relative path may exist: a persistent volume, a fetched file, or any path if an archive is
+    /// extracted.
     fn has(&self, path: &str) -> bool {
         let is_plain = !path.is_empty() && !path.starts_with('/') && !path.split('/').any(|it| it == "..");
         let path = path.strip_prefix("./").unwrap_or(path);
@@ -68,7 +68,7 @@ impl Sandbox<'_> {
     }
 }
 
-/// The name of a persistent volume in the sandbox, by which a host volume has it mounted at a second place.
+/// Returns a persistent volume's name in the sandbox, which a host volume can refer to.
 fn kept_in_sandbox<'a>(object: &'a Object) -> Option<&'a str> {
     let path = object.get("containerPath")?.as_str()?;
     (object.get("persistent").is_some() && !path.starts_with('/')).then_some(path)
@@ -85,7 +85,7 @@ fn volume(
     let kinds = ["persistent", "external", "secret", "hostPath"];
     let given: Vec<&str> = kinds.into_iter().filter(|it| object.get(it).is_some()).collect();
     if given.len() > 1 {
-        problems.invalid(object.path(), format!("must be one kind of volume, not {} at once", given.join(" and ")));
+        problems.invalid(object.path(), format!("must be one kind of volume, but has {}", given.join(" and ")));
         return None;
     }
     match given.first() {
@@ -94,7 +94,7 @@ fn volume(
         Some(&"secret") => {
             let container_path = path(problems, object, "containerPath");
             if object.word(problems, "mode", &["RO", "RW"]) == Some("RW") {
-                problems.invalid(&object.at("mode"), "must be RO, or absent: nobody writes to a secret");
+                problems.invalid(&object.at("mode"), "must be RO or omitted: secrets are read-only");
             }
             let secret = used(problems, object, secrets);
             Some(Volume::Secret(SecretVolume { container_path: container_path?, secret: secret? }))
@@ -123,21 +123,22 @@ fn persistent(problems: &mut Problems, object: &Object) -> Option<Volume> {
     }
     let mode = mode(problems, object);
     if mode == VolumeMode::Ro {
-        problems.invalid(&object.at("mode"), "must be RW: nobody else could ever write to it");
+        problems.invalid(&object.at("mode"), "must be RW: nothing else could write to the volume");
     }
     let info = object.object(problems, "persistent")?;
     info.check_known(problems, KNOWN_OF_PERSISTENT);
     if let Some(kind @ ("path" | "mount")) = info.word(problems, "type", &["root", "path", "mount"]) {
         problems.invalid(
             &info.at("type"),
-            format!("disks of type '{kind}' are resources of Mesos agents: leave it out, agents keep persistent volumes in their data directory"),
+            format!("disks of type '{kind}' are Mesos resources: omit it, since agents keep persistent volumes in \
+                     their data directory"),
         );
     }
     if info.get("maxSize").is_some() {
         problems.invalid(&info.at("maxSize"), "Only mount volumes can have maxSize");
     }
     if info.get("profileName").is_some() {
-        problems.invalid(&info.at("profileName"), "there are no disk profiles: leave it out");
+        problems.invalid(&info.at("profileName"), "disk profiles are not supported: omit it");
     }
     if info.array(problems, "constraints").is_some_and(|it| !it.is_empty()) {
         problems.invalid(&info.at("constraints"), "Constraints on root volumes are not supported");
@@ -159,7 +160,7 @@ fn external(problems: &mut Problems, object: &Object, mesos: bool) -> Option<Vol
         Some("csi") => {
             problems.invalid(
                 &info.at("provider"),
-                "CSI volumes are not supported: use a volume plugin of the nodes' Docker, by provider 'dvdi'",
+                "CSI volumes are not supported: use a Docker volume plugin with provider 'dvdi'",
             );
             return None;
         }
@@ -171,7 +172,7 @@ fn external(problems: &mut Problems, object: &Object, mesos: bool) -> Option<Vol
     {
         problems.invalid(
             &info.at("name"),
-            "must start with a letter or digit; letters, digits, '_', '.' and '-' may follow",
+            "must start with a letter or digit, followed by letters, digits, '_', '.' or '-'",
         );
     }
     let mut options = info.text_map(problems, "options").unwrap_or_default();
@@ -191,7 +192,7 @@ fn external(problems: &mut Problems, object: &Object, mesos: bool) -> Option<Vol
     Some(Volume::External(ExternalVolume { container_path, mode, name, driver: driver?, options, shared }))
 }
 
-/// Docker's own way to mount a volume can pass the driver's name on, and nothing else.
+/// Docker's volume mounts can only pass on the driver name.
 fn check_docker(problems: &mut Problems, info: &Object, options: &BTreeMap<String, String>) {
     if info.get("size").is_some() {
         problems.invalid(&info.at("size"), "must be undefined for Docker containers");
@@ -199,7 +200,7 @@ fn check_docker(problems: &mut Problems, info: &Object, options: &BTreeMap<Strin
     for name in options.keys() {
         problems.invalid(
             &info.at(&format!("options/{name}")),
-            format!("Docker containers have the option \"{DRIVER}\" only"),
+            format!("Docker containers only support the option \"{DRIVER}\""),
         );
     }
 }
@@ -214,7 +215,7 @@ fn mode(problems: &mut Problems, object: &Object) -> VolumeMode {
     }
 }
 
-/// What Docker takes for a volume's name, and not for a path.
+/// Returns whether Docker treats `name` as a volume name and not a path.
 fn is_name(name: &str) -> bool {
     let inner = |it: u8| it.is_ascii_alphanumeric() || matches!(it, b'_' | b'.' | b'-');
     (2..=255).contains(&name.len())
@@ -222,13 +223,14 @@ fn is_name(name: &str) -> bool {
         && name.starts_with(|it: char| it.is_ascii_alphanumeric())
 }
 
-/// An absolute path without parts that lead back, and without the character that separates paths on Docker's side.
+/// Parses an absolute path without `..` or `:`, Docker's path separator.
 pub(super) fn absolute(problems: &mut Problems, object: &Object, name: &str) -> Option<String> {
     let path = path(problems, object, name)?;
     if !path.starts_with('/') {
         problems.invalid(
             &object.at(name),
-            "must be an absolute path, or, as hostPath, the containerPath of a persistent volume of the same app, or the name of a file that it fetches",
+            "must be an absolute path; a hostPath may also be the containerPath of one of the app's persistent \
+             volumes, or the name of a fetched file",
         );
     }
     Some(path)
