@@ -1,4 +1,4 @@
-//! A control plane in memory: one log, one state, no network and no disk. For tests.
+//! An in-memory control plane for tests, without network or disk.
 
 use async_trait::async_trait;
 use cluster::plan;
@@ -24,14 +24,14 @@ use tokio::net::TcpStream;
 use tokio::sync::{broadcast, mpsc};
 use tokio_util::sync::CancellationToken;
 
-/// When the fake's clock starts: 2026-11-21T00:00:00.000Z.
+/// The fake clock's start time: 2026-11-21T00:00:00.000Z.
 const START: Timestamp = Timestamp(1_795_219_200_000);
-/// So much is on its way between two members.
+/// Buffer size of a connection between two servers.
 const CHANNEL_BYTES: usize = 64 << 10;
-/// So many events wait for a slow reader.
+/// Number of events buffered for a slow subscriber.
 const EVENTS_WAITING_MAX: usize = 1024;
 
-/// A control plane in memory. A clone is a handle to the same one.
+/// An in-memory control plane. Clones share state.
 #[derive(Clone, Debug)]
 pub struct Fake(Arc<Mutex<Inner>>);
 
@@ -40,7 +40,7 @@ struct Inner {
     state: State,
     now: Timestamp,
     leadership: Leadership,
-    /// Where members take connections of others, by where clients find them.
+    /// Channels for connecting to other servers, by API address.
     ways: BTreeMap<String, mpsc::Sender<FromMember>>,
     others: Vec<String>,
     history: Vec<EventItem>,
@@ -51,21 +51,21 @@ struct Inner {
     n_abdications: u32,
     last: Option<Command>,
     log: Vec<Entry>,
-    /// The states that were handed out.
+    /// The state snapshots handed out so far.
     views: Vec<Weak<State>>,
     n_held: usize,
-    /// What each node's containers wrote, as its agent tells it.
+    /// Each agent's response to log queries.
     logs: BTreeMap<NodeId, Vec<LogAnswer>>,
     queries: Vec<LogQuery>,
-    /// What each node's instances used, as its agent tells it.
+    /// Each agent's response to usage queries.
     stats: BTreeMap<NodeId, Vec<StatsAnswer>>,
     stats_queries: Vec<StatsQuery>,
-    /// What images' names stand for in their registry.
+    /// The registry's digest for each image name.
     images: BTreeMap<String, String>,
     image_queries: Vec<String>,
-    /// What agents remember of orphans.
+    /// Each agent's records of its orphans.
     remembered: BTreeMap<NodeId, Vec<Remembered>>,
-    /// Snapshots of data.
+    /// Data snapshots.
     data: Vec<DataSnapshot>,
     held: Option<Held>,
 }
@@ -83,7 +83,7 @@ impl Default for Fake {
 }
 
 impl Fake {
-    /// A cluster that leads itself and has no nodes.
+    /// Creates a single-server cluster without nodes.
     pub fn new() -> Self {
         let fake = Self(Arc::new(Mutex::new(Inner {
             state: State::new(),
@@ -116,7 +116,8 @@ impl Fake {
             held: None,
         })));
         let _ = fake.apply(Principal::Leader, Command::Found { cluster: ClusterId(0x00e1_de40_e1de) });
-        // Its agents do nothing unasked, so that deployments pile up; and its time stands still, so that nobody lives.
+        // Deployments pile up because agents act only on demand, and the clock does not advance, so no minimum healthy
+        // time could pass.
         let settings = Settings { max_deployments: u32::MAX, min_live_ms: 0, ..Settings::default() };
         let _ = fake.apply(Principal::Leader, Command::Configure { settings });
         fake
@@ -126,119 +127,118 @@ impl Fake {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What was asked for last.
+    /// Returns the last submitted command.
     pub fn last(&self) -> Option<Command> {
         self.inner().last.clone()
     }
 
-    /// Every entry so far, also those that were refused.
+    /// Returns all log entries, including rejected ones.
     pub fn log(&self) -> Vec<Entry> {
         self.inner().log.clone()
     }
 
-    /// The state as it is.
+    /// Returns the current state.
     pub fn state(&self) -> State {
         self.inner().state.clone()
     }
 
-    /// Goes on from another state, as a member does that was given a snapshot.
+    /// Replaces the state, as if restored from a snapshot.
     pub fn restore(&self, state: State) {
         self.inner().state = state;
     }
 
-    /// Sets who leads.
+    /// Sets the leadership status.
     pub fn set_leadership(&self, leadership: Leadership) {
         self.inner().leadership = leadership;
     }
 
-    /// Has another member, at this address, know this one for member 2.
+    /// Connects to the server at this address through a channel, identifying as server 2.
     pub fn set_way(&self, member: String, way: mpsc::Sender<FromMember>) {
         self.inner().ways.insert(member, way);
     }
 
-    /// Sets where the APIs of the other members are.
+    /// Sets the API addresses of the other servers.
     pub fn set_others(&self, others: Vec<String>) {
         self.inner().others = others;
     }
 
-    /// Lets every later request fail, or none.
+    /// Makes later writes and linearizable reads fail with this error, or clears it.
     pub fn set_failure(&self, failure: Option<SubmitError>) {
         self.inner().failure = failure;
     }
 
-    /// Has a node's agent answer so whenever it is asked what containers wrote.
+    /// Sets an agent's response to log queries.
     pub fn set_logs(&self, node: &str, answers: Vec<LogAnswer>) {
         self.inner().logs.insert(NodeId::new(node), answers);
     }
 
-    /// What agents were asked of what containers wrote.
+    /// Returns the log queries sent to agents.
     pub fn log_queries(&self) -> Vec<LogQuery> {
         self.inner().queries.clone()
     }
 
-    /// Has a node's agent answer so whenever it is asked what its instances use.
+    /// Sets an agent's response to usage queries.
     pub fn set_stats(&self, node: &str, answers: Vec<StatsAnswer>) {
         self.inner().stats.insert(NodeId::new(node), answers);
     }
 
-    /// What agents were asked of what instances use.
+    /// Returns the usage queries sent to agents.
     pub fn stats_queries(&self) -> Vec<StatsQuery> {
         self.inner().stats_queries.clone()
     }
 
-    /// Has a registry say that this is what an image's name stands for; a digest of `-`: that it cannot be reached. There is
-    /// a node that can ask it.
+    /// Sets an image's digest and ensures that a node can look it up. `-` makes the registry unreachable.
     pub fn set_image(&self, name: &str, digest: &str) {
         let mut inner = self.inner();
         inner.images.insert(name.to_owned(), digest.to_owned());
         inner.stats.entry(NodeId::new("n1")).or_default();
     }
 
-    /// What registries were asked for.
+    /// Returns the image names that were looked up.
     pub fn image_queries(&self) -> Vec<String> {
         self.inner().image_queries.clone()
     }
 
-    /// These nodes are silent, and none of them is given up.
+    /// Opens the node-loss circuit breaker with these nodes unresponsive.
     pub fn set_held(&self, silent: &[&str]) {
         let mut inner = self.inner();
         inner.held = Some(Held { silent: silent.iter().map(|it| NodeId::new(it)).collect(), since: inner.now });
     }
 
-    /// Has a node's agent remember this of its orphans.
+    /// Sets an agent's records of its orphans.
     pub fn set_remembered(&self, node: &str, remembered: Vec<Remembered>) {
         self.inner().remembered.insert(NodeId::new(node), remembered);
     }
 
-    /// Panics when it is asked for a snapshot the next time, as a fault of the program does.
+    /// Makes the next state read panic, to simulate a bug.
     pub fn panic_once(&self) {
         self.inner().panics = true;
     }
 
-    /// How often it was asked to hand leadership over; it stays the leader.
+    /// Returns the number of step-down requests. The fake remains the leader.
     pub fn n_abdications(&self) -> u32 {
         self.inner().n_abdications
     }
 
-    /// How many states were held by somebody while a change was proposed.
+    /// Returns how many state snapshots were still held when commands were submitted.
     pub fn n_held(&self) -> usize {
         self.inner().n_held
     }
 
-    /// Forgets the events of all entries so far.
+    /// Discards all past events.
     pub fn forget_events(&self) {
         let mut inner = self.inner();
         inner.first_kept = inner.state.index() + 1;
         inner.history.clear();
     }
 
-    /// Lets time pass.
+    /// Advances the clock.
     pub fn pass_ms(&self, ms: u64) {
         let mut inner = self.inner();
         inner.now = inner.now.plus_ms(ms);
     }
 
-    /// Adds a node of this many cores and MiB of memory.
+    /// Adds a node with the given cores and memory.
     pub fn add_node(&self, name: &str, cores: u64, mem_mib: u64) {
         let node = NodeDescription {
             id: NodeId::new(name),
@@ -253,10 +253,11 @@ impl Fake {
         let _ = self.apply(Principal::Agent(NodeId::new(name)), Command::Register { node });
     }
 
-    /// Applies one entry.
+    /// Applies one command.
     ///
     /// # Errors
-    /// The state's refusal.
+    ///
+    /// Fails if the state machine rejects it.
     pub fn apply(&self, principal: Principal, command: Command) -> Result<Applied, Rejected> {
         let mut inner = self.inner();
         inner.now = inner.now.plus_ms(1);
@@ -268,13 +269,13 @@ impl Fake {
             let (index, time, events) = (applied.index, inner.state.time(), applied.events.clone());
             let item = EventItem::Happened(Arc::new(Happened { index, time, principal, events }));
             inner.history.push(item.clone());
-            // Nobody may be reading.
+            // There may be no subscribers.
             let _ = inner.readers.send(item);
         }
         Ok(applied)
     }
 
-    /// Plans and executes until nothing is left to do; agents do nothing.
+    /// Runs the planner until it has no more steps. Agents do not act.
     pub fn plan(&self) {
         loop {
             let (state, now) = (self.state(), self.inner().moment());
@@ -285,7 +286,7 @@ impl Fake {
         }
     }
 
-    /// Lets agents do all they are told, healthily, until the cluster is at rest.
+    /// Runs the planner and simulates healthy agents until the cluster converges.
     pub fn settle(&self) {
         loop {
             self.plan();
@@ -299,7 +300,7 @@ impl Fake {
         }
     }
 
-    /// Reports what an agent saw of an instance.
+    /// Submits an agent's observation of an instance.
     pub fn report(&self, instance: &Instance, seen: Seen) {
         let observations = vec![Observation {
             instance: instance.id,
@@ -312,7 +313,7 @@ impl Fake {
         let _ = self.apply(Principal::Agent(instance.node.clone()), report);
     }
 
-    /// What an agent sees of an instance whose only check has this result.
+    /// Returns an observation of a running instance with one health check.
     pub fn seen_running(healthy: bool) -> Seen {
         let at = Some(START);
         let check = CheckResult {
@@ -334,7 +335,7 @@ impl Fake {
     }
 }
 
-/// What an obedient agent sees next of an instance; nothing once it is as wanted.
+/// Returns a well-behaved agent's next observation, or `None` once the instance is in its desired state.
 fn next(instance: &Instance) -> Option<Seen> {
     match (instance.goal, &instance.condition) {
         (Goal::Stop(_), _) | (_, Condition::Ended(_)) => Some(Seen::Removed),
@@ -429,7 +430,7 @@ impl ControlPlane for Fake {
         stream::iter(remembered).map(|it| OrphanAnswer::Remembered(Box::new(it))).boxed()
     }
 
-    /// Every node has the same ones; what is taken is kept at once.
+    /// All nodes share one store, and snapshots complete immediately.
     fn data(&self, _: &NodeId, query: DataQuery) -> BoxStream<'static, DataAnswer> {
         let kept = &mut self.inner().data;
         let answers = match query {
@@ -450,7 +451,7 @@ impl ControlPlane for Fake {
         stream::iter(answers.into_iter().chain([DataAnswer::End])).boxed()
     }
 
-    /// Turns the bits of a value round: enough to see where it is in clear.
+    /// Inverts the bits, which is enough to detect leaked plaintext.
     fn seal(&self, path: &PathId, value: &Clear) -> Result<Sealed, String> {
         if path.as_str() == "/unsealed" {
             return Err("it has no keys".to_owned());
@@ -458,7 +459,7 @@ impl ControlPlane for Fake {
         Ok(Sealed::new(value.expose().iter().map(|it| !it).collect()))
     }
 
-    /// What runs writes what it reads, and ends well when there is nothing more.
+    /// Echoes its input and exits when the input ends.
     async fn exec(&self, node: &NodeId, query: ExecQuery) -> Result<Conversation, String> {
         if query.command == ["nothing"] {
             return Err(format!("the agent of {node} has no such program"));

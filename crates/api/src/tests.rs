@@ -1,4 +1,4 @@
-//! Requests and answers, as data, through the whole API over a control plane in memory.
+//! End-to-end tests of the API against an in-memory control plane.
 
 mod apps;
 pub(crate) mod auth;

@@ -1,4 +1,4 @@
-//! When a metric passes, warns, fails or is not decided, and when more blocks are wanted.
+//! The performance gate: decides each metric's verdict and whether more blocks are needed.
 
 use crate::measured::{Gap, Measured, Pair, Series};
 use crate::reading::{Better, Value};
@@ -6,15 +6,15 @@ use crate::statistics::{self, Estimate, TAIL};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-/// By how much a metric may get worse. 0.1 is 10 %: of a metric of which more is better, what takes 10 % longer.
+/// Regression thresholds. 0.1 is 10%; for a higher-is-better metric, it applies to the reciprocal.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Rule {
-    /// What is surely worse, and not surely by less than this, is warned of; no more than `fail`.
+    /// A significant regression that may be this large causes a warning. At most `fail`.
     pub warn: f64,
-    /// What is surely worse, and not surely by less than this, fails.
+    /// A significant regression that may be this large fails.
     pub fail: f64,
-    /// Whether it can fail at all; otherwise it only warns, and nobody waits for its decision.
+    /// Whether the metric can fail the gate. Other metrics only warn and never cause more blocks to run.
     pub is_critical: bool,
 }
 
@@ -24,27 +24,26 @@ impl Default for Rule {
     }
 }
 
-/// The rules of all metrics.
+/// The rules for all metrics.
 #[derive(Clone, Debug, Default)]
 pub struct Rules {
-    /// Of those that have none of their own.
+    /// The rule for metrics without an override.
     pub usual: Rule,
-    /// Of others, by their names.
+    /// Overrides by metric name.
     pub own: BTreeMap<String, Rule>,
 }
 
 impl Rules {
-    /// That of one metric.
+    /// Returns the rule for a metric.
     pub fn of(&self, metric: &str) -> Rule {
         *self.own.get(metric).unwrap_or(&self.usual)
     }
 }
 
-/// When a comparison is looked at: after the first blocks, and while it is not decided each time that there are twice as
-/// many, up to the most.
+/// The schedule of interim analyses: after the first blocks, then each time the block count doubles, up to the maximum.
 ///
-/// Who looks after each block finds chance at work far more often than once; so there are few looks, and each has its part
-/// of the doubt that is allowed.
+/// Testing after every block would inflate false positives, so there are few analyses and they share the significance
+/// level.
 #[derive(Clone, Copy, Debug)]
 pub struct Looks {
     first: usize,
@@ -52,13 +51,13 @@ pub struct Looks {
 }
 
 impl Looks {
-    /// One block says nothing of how much chance there is: there are at least two.
+    /// Creates a schedule. The minimum is two blocks, because one gives no estimate of variance.
     pub fn new(first: usize, most: usize) -> Self {
         let first = first.max(2);
         Self { first, most: most.max(first) }
     }
 
-    /// How many blocks there are at the next look; none where this was the last one.
+    /// Returns the block count at the next analysis, or `None` after the last.
     pub fn next(self, n_blocks: usize) -> Option<usize> {
         match n_blocks {
             n if n < self.first => Some(self.first),
@@ -67,28 +66,28 @@ impl Looks {
         }
     }
 
-    /// How many there are at most.
+    /// Returns the maximum number of analyses.
     pub fn count(self) -> usize {
         std::iter::successors(self.next(0), |it| self.next(*it)).count()
     }
 }
 
-/// What is said of a metric, or of all together.
+/// The verdict for a metric or for the whole comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
-    /// Not surely worse, or surely by less than is warned of.
+    /// No significant regression, or one that is below the warning threshold.
     Pass,
-    /// Surely worse, but also surely by less than is forbidden; or not surely enough to fail.
+    /// A regression that is below the failure threshold or not significant enough to fail.
     Warn,
-    /// Nothing can be said: no work was done, or chance is as large as what is looked for.
+    /// No conclusion: no work was done, or the noise is as large as the threshold.
     Inconclusive,
-    /// Surely worse, and not surely by less than is forbidden.
+    /// A significant regression that may exceed the failure threshold.
     Fail,
 }
 
 impl Verdict {
-    /// Its word.
+    /// Returns the lowercase name.
     pub const fn word(self) -> &'static str {
         match self {
             Self::Pass => "pass",
@@ -102,58 +101,58 @@ impl Verdict {
 /// The child's value as a multiple of the parent's.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Ratio {
-    /// What it seems to be; infinite where the parent has nothing to compare with.
+    /// The point estimate. Infinite if the parent's value is zero.
     pub value: f64,
-    /// Where the interval of 95 % begins.
+    /// Lower bound of the 95% confidence interval.
     pub low: f64,
-    /// Where it ends.
+    /// Upper bound of that interval.
     pub high: f64,
 }
 
-/// What is known of one metric.
+/// The result for one metric.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Finding {
-    /// Its name.
+    /// The metric's name.
     pub metric: String,
-    /// What its values are counted in.
+    /// The unit.
     pub unit: String,
-    /// Which of two values is the better one.
+    /// Whether lower or higher values are better.
     pub better: Better,
-    /// Whether its values are failures, as a part of all attempts.
+    /// Whether the values are failure rates.
     pub counts_failures: bool,
-    /// The median of each side's values; of failures their part of all attempts. None where there was none.
+    /// Each side's median, or its overall failure rate. `None` without data.
     pub medians: Pair<Option<f64>>,
-    /// None where nothing can be said.
+    /// `None` if it cannot be estimated.
     pub ratio: Option<Ratio>,
-    /// The ratio that is forbidden.
+    /// The failure threshold, as a ratio.
     pub threshold: f64,
-    /// By which rule it was judged.
+    /// The rule applied.
     pub rule: Rule,
-    /// What came of it.
+    /// The verdict.
     pub verdict: Verdict,
-    /// Why nothing, or no more, can be said.
+    /// Why the result is inconclusive or uncertain.
     pub why: Option<String>,
     /// Each side's values, block by block.
     pub blocks: Vec<Pair<Vec<f64>>>,
 }
 
-/// What is known of all metrics.
+/// The results for all metrics.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Judgement {
-    /// The worst that is said of a metric; of those that are not critical only warnings count.
+    /// The worst verdict of any metric. Non-critical metrics contribute only warnings.
     pub verdict: Verdict,
-    /// Whether more blocks could change it.
+    /// Whether more blocks could change the verdict.
     #[serde(skip)]
     pub is_open: bool,
-    /// From how many blocks.
+    /// Number of blocks.
     pub n_blocks: usize,
-    /// Each metric, in the order in which they were told.
+    /// The metrics, in the order in which they were first reported.
     pub findings: Vec<Finding>,
 }
 
-/// Judges what was measured; `n_looks` is how often that is done at most, see [`Looks::count`].
+/// Evaluates the measurements. `n_looks` is the maximum number of analyses; see [`Looks::count`].
 pub fn judge(measured: &Measured, rules: &Rules, n_looks: usize) -> Judgement {
     let seen: Vec<_> = measured.series().iter().map(|it| (it, rules.of(&it.metric), estimate(it))).collect();
     let critical = seen.iter().filter(|(_, rule, _)| rule.is_critical).filter_map(|it| it.2.as_ref().ok());
@@ -180,32 +179,32 @@ pub fn judge(measured: &Measured, rules: &Rules, n_looks: usize) -> Judgement {
     }
 }
 
-/// What is so however often it is looked at, and however many metrics there are.
+/// Conclusions that hold after correcting for multiple analyses and metrics.
 #[derive(Clone, Copy, Debug)]
 struct Sure {
     /// The child is worse.
     worse: bool,
-    /// It is worse by less than is forbidden.
+    /// Any regression is below the failure threshold.
     allowed: bool,
 }
 
-/// By how much a metric got worse, as the difference of logarithms; or why that is not known.
+/// Estimates a metric's regression as a log ratio, or returns why that is impossible.
 fn estimate(series: &Series) -> Result<Estimate, String> {
     let told = |gap: Gap| {
         let n_gaps = series.blocks.iter().filter(|it| Series::log_ratio(it) == Err(gap)).count();
         format!("{n_gaps} of {} blocks", series.blocks.len())
     };
     if let Some(Pair { parent, child }) = series.failures() {
-        return statistics::rates(parent, child).ok_or_else(|| "a side attempted nothing".to_owned());
+        return statistics::rates(parent, child).ok_or_else(|| "one side made no attempts".to_owned());
     }
     let changes = changes(series).map_err(|gap| match gap {
-        Gap::Untold => format!("not told by both sides in {}", told(gap)),
+        Gap::Untold => format!("not reported by both sides in {}", told(gap)),
         Gap::Idle => format!("no work was done in {}", told(gap)),
     })?;
-    statistics::mean(&changes).ok_or_else(|| "one block says nothing of chance".to_owned())
+    statistics::mean(&changes).ok_or_else(|| "one block is too few to estimate noise".to_owned())
 }
 
-/// By how much the child was worse in each block.
+/// Returns the regression in each block, as a log ratio.
 fn changes(series: &Series) -> Result<Vec<f64>, Gap> {
     let worse = match series.better {
         Better::Less => 1.0,
@@ -214,22 +213,22 @@ fn changes(series: &Series) -> Result<Vec<f64>, Gap> {
     Ok(series.log_ratios()?.into_iter().map(|it| worse * it).collect())
 }
 
-/// How often chance makes what is worse by the limit look as harmless as this.
+/// Returns the probability that a regression at the threshold would look this small by chance.
 fn chance_to_miss(series: &Series, rule: Rule) -> f64 {
     if series.failures().is_some() {
-        // They are rare: that there are not a few more of them could never be shown, and nobody waits for it.
+        // Failures are too rare to ever rule out a small increase, so do not wait for that.
         return 0.0;
     }
     let below = |changes: Vec<f64>| changes.into_iter().map(|it| rule.fail.ln_1p() - it).collect::<Vec<f64>>();
     changes(series).ok().and_then(|it| statistics::mean(&below(it))).map_or(1.0, |it| it.p)
 }
 
-/// What is known of one metric, and whether more blocks could change its verdict.
+/// Returns the result for one metric and whether more blocks could change its verdict.
 fn find(series: &Series, rule: Rule, estimate: Result<Estimate, String>, sure: Sure) -> (Finding, bool) {
     let is_rate = series.failures().is_some();
     let (verdict, is_open, why) = match &estimate {
         Ok(it) => decide(it, rule, sure, is_rate),
-        // More of the same would say no more; only that there are too few blocks will pass.
+        // More blocks help only if there are too few.
         Err(why) => (Verdict::Inconclusive, series.blocks.len() < 2, Some(why.clone())),
     };
     let ratio = |it: Estimate| match series.better {
@@ -264,21 +263,22 @@ fn find(series: &Series, rule: Rule, estimate: Result<Estimate, String>, sure: S
     (finding, is_open)
 }
 
-/// The verdict of an estimate, whether more blocks could change it, and what is to be said of it.
+/// Returns the verdict for an estimate, whether more blocks could change it, and an explanation.
 fn decide(it: &Estimate, rule: Rule, sure: Sure, is_rate: bool) -> (Verdict, bool, Option<String>) {
     let (warn, fail) = (rule.warn.min(rule.fail).ln_1p(), rule.fail.ln_1p());
-    // A limit is kept where all of the interval is below it: so what lies on a limit is found, and not by half of all runs.
-    // What is surely worse and reaches a limit has an estimate of more than half of it.
+    // A threshold is met only if the whole interval is below it, so a regression exactly at the threshold is caught
+    // reliably, not in half of all runs. A significant regression whose interval reaches a threshold has an estimate
+    // above half of it.
     match (it.low > 0.0, it.high) {
         (true, high) if high >= fail => match (rule.is_critical, sure.worse) {
             (true, true) => (Verdict::Fail, false, None),
-            (true, false) => (Verdict::Warn, true, Some("not sure enough to fail".to_owned())),
+            (true, false) => (Verdict::Warn, true, Some("not significant enough to fail".to_owned())),
             (false, _) => (Verdict::Warn, false, None),
         },
         (true, high) if high >= warn => (Verdict::Warn, !sure.allowed, None),
-        // As above: the lack of failures cannot be shown.
+        // As above, an increase in a failure rate can never be ruled out.
         (false, high) if high >= fail && !is_rate => {
-            (Verdict::Inconclusive, true, Some("too much chance in it to rule out a failure".to_owned()))
+            (Verdict::Inconclusive, true, Some("too noisy to rule out a regression".to_owned()))
         }
         _ => (Verdict::Pass, !sure.allowed, None),
     }

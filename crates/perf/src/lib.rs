@@ -1,15 +1,15 @@
-//! Whether a build got worse than the one before, by what runs of both have measured.
+//! Detects performance regressions by comparing runs of a build (the child) with its baseline (the parent).
 //!
-//! | read | to learn |
+//! | Module | Contents |
 //! |---|---|
-//! | [`reading`] | what one run says of one metric, and the line by which a program says it |
-//! | [`measured`] | how runs of both sides make a block, and blocks a series |
-//! | [`gate`] | when a metric passes, warns, fails or is not decided, and when more blocks are wanted |
-//! | [`calibration`] | which change so many blocks can show on a machine |
-//! | [`report`] | the forms in which that is told |
+//! | [`reading`] | One run's value for a metric, and the output line that reports it |
+//! | [`measured`] | Blocks of runs and series of blocks |
+//! | [`gate`] | Verdicts, and whether more blocks are needed |
+//! | [`calibration`] | The smallest detectable change on a host |
+//! | [`report`] | Report formats |
 //!
-//! Nothing here runs anything or looks at a clock: where the figures come from is the affair of who calls it.
-//! What the statistics are, and why: `docs/performance.md`.
+//! This crate runs nothing and reads no clock; the caller supplies the measurements. `docs/performance.md` explains the
+//! statistics.
 
 pub mod calibration;
 pub mod gate;

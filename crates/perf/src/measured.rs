@@ -1,37 +1,37 @@
-//! What was measured: runs of both sides make a block, blocks a series.
+//! Measurements. Runs of both builds form a block, and blocks form a series.
 //!
-//! What lies near each other is alike: the machine is warm or busy for both runs. So runs are compared within a block,
-//! and it is blocks that are counted, never runs or what happened in them.
+//! Runs that are close in time share conditions such as load and temperature. They are therefore compared within a
+//! block, and the block is the unit of statistical analysis.
 
 use crate::reading::{Better, Reading, Value};
 use serde::Serialize;
 
-/// Which build a run is of.
+/// The build that a run belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
-    /// The one before.
+    /// The baseline.
     Parent,
-    /// The one that is judged.
+    /// The build under test.
     Child,
 }
 
-/// In which order a block has its runs, where they come one after another.
+/// The order of sequential runs in a block.
 ///
-/// A machine that gets steadily slower is so for both sides alike, and in a row of blocks each side runs as often behind
-/// itself as behind the other one.
+/// Steady drift affects both sides equally, and across blocks each side follows itself as often as it follows the
+/// other.
 pub const ORDER: [Side; 4] = [Side::Parent, Side::Child, Side::Child, Side::Parent];
 
-/// Something of each side.
+/// A value for each side.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Pair<T> {
-    /// Of the build before.
+    /// The baseline's value.
     pub parent: T,
-    /// Of the one that is judged.
+    /// The value of the build under test.
     pub child: T,
 }
 
 impl<T> Pair<T> {
-    /// The same of what each side's is made into.
+    /// Applies a function to both sides.
     pub fn map<U>(&self, make: impl Fn(&T) -> U) -> Pair<U> {
         Pair { parent: make(&self.parent), child: make(&self.child) }
     }
@@ -44,7 +44,7 @@ impl<T> Pair<T> {
     }
 }
 
-/// All that was measured so far.
+/// All measurements so far.
 #[derive(Clone, Debug, Default)]
 pub struct Measured {
     n_blocks: usize,
@@ -54,39 +54,39 @@ pub struct Measured {
 /// One metric, block by block.
 #[derive(Clone, Debug)]
 pub struct Series {
-    /// Its name.
+    /// The metric's name.
     pub metric: String,
-    /// What its values are counted in.
+    /// The unit.
     pub unit: String,
-    /// Which of two values is the better one.
+    /// Whether lower or higher values are better.
     pub better: Better,
-    /// What the runs of each side said; a side that said nothing has nothing.
+    /// Each side's values per block. Empty if that side reported none.
     pub blocks: Vec<Pair<Vec<Value>>>,
 }
 
-/// Two runs speak of one metric, and mean different things.
+/// Two runs reported the same metric inconsistently.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("`{metric}` is told in different ways: unit, direction and kind must be the same in all runs")]
+#[error("`{metric}` is reported inconsistently: unit, direction and kind must be the same in all runs")]
 pub struct Contradiction {
     /// The metric's name.
     pub metric: String,
 }
 
-/// Why a block says nothing of a metric.
+/// Why a block has no usable data for a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Gap {
-    /// A side did not tell it.
+    /// One side did not report it.
     Untold,
-    /// A side did no work.
+    /// One side did no work.
     Idle,
 }
 
 impl Measured {
-    /// Adds a block: what its runs said.
+    /// Adds a block of runs.
     ///
     /// # Errors
     ///
-    /// Nothing more should be added then.
+    /// Fails if a metric is inconsistent. Do not add more blocks after an error.
     pub fn add(&mut self, runs: impl IntoIterator<Item = (Side, Vec<Reading>)>) -> Result<(), Contradiction> {
         for it in &mut self.series {
             it.blocks.push(Pair::default());
@@ -104,7 +104,7 @@ impl Measured {
         Ok(())
     }
 
-    /// The series that a reading belongs to, which begins with it where it is the first of its metric.
+    /// Returns the series for a reading, creating it if needed.
     fn series_of(&mut self, it: Reading) -> Result<&mut Series, Contradiction> {
         let at = self.series.iter().position(|series| series.metric == it.metric).unwrap_or(self.series.len());
         if at == self.series.len() {
@@ -119,44 +119,44 @@ impl Measured {
         self.series.get_mut(at).filter(|series| is_same(series)).ok_or(Contradiction { metric: it.metric })
     }
 
-    /// How many blocks there are.
+    /// Returns the number of blocks.
     pub const fn n_blocks(&self) -> usize {
         self.n_blocks
     }
 
-    /// All metrics, in the order in which they were first told.
+    /// Returns all metrics, in the order in which they were first reported.
     pub fn series(&self) -> &[Series] {
         &self.series
     }
 }
 
 impl Series {
-    /// How a block has the child's values against the parent's: the logarithm of their ratio.
+    /// Returns the logarithm of the ratio of child to parent in one block.
     ///
     /// # Errors
     ///
-    /// Where it says nothing of them.
+    /// Fails if the block has no usable data.
     pub fn log_ratio(block: &Pair<Vec<Value>>) -> Result<f64, Gap> {
         Ok(mean_log(&block.child)? - mean_log(&block.parent)?)
     }
 
-    /// The same of all blocks.
+    /// Returns the log ratios of all blocks.
     ///
     /// # Errors
     ///
-    /// Where one of them says nothing: an answer from the others alone could be bent by what was left out.
+    /// Fails if any block has no usable data, because dropping it could bias the result.
     pub fn log_ratios(&self) -> Result<Vec<f64>, Gap> {
         self.blocks.iter().map(Self::log_ratio).collect()
     }
 
-    /// Failures and attempts of each side; none of a metric that has amounts.
+    /// Returns each side's failures and attempts, or `None` if the metric is not a failure rate.
     pub fn failures(&self) -> Option<Pair<(u64, u64)>> {
         let values = |side: fn(&Pair<Vec<Value>>) -> &Vec<Value>| self.blocks.iter().flat_map(side);
         Some(Pair { parent: counted(values(|it| &it.parent))?, child: counted(values(|it| &it.child))? })
     }
 }
 
-/// All failures and all attempts; none where there are amounts.
+/// Sums failures and attempts. Returns `None` if any value is an amount.
 fn counted<'a>(mut values: impl Iterator<Item = &'a Value>) -> Option<(u64, u64)> {
     values.try_fold((0_u64, 0_u64), |sum, it| match it {
         Value::Failures { failed, of } => Some((sum.0.saturating_add(*failed), sum.1.saturating_add(*of))),
@@ -164,7 +164,7 @@ fn counted<'a>(mut values: impl Iterator<Item = &'a Value>) -> Option<(u64, u64)
     })
 }
 
-/// The mean of the values' logarithms: it gives a run that was held up less weight than their own mean does.
+/// Returns the mean of the logarithms, which gives a delayed run less weight than the arithmetic mean.
 fn mean_log(values: &[Value]) -> Result<f64, Gap> {
     if values.is_empty() {
         return Err(Gap::Untold);
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn a_steady_drift_is_no_difference() {
+    fn steady_drift_cancels_out() {
         let mut measured = Measured::default();
         let drifting = [0, 1, 2, 3].map(|it| 1.1_f64.powi(it));
         measured.add(amounts("time", drifting)).unwrap();
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_is_known() {
+    fn reports_missing_and_idle_blocks() {
         let mut measured = Measured::default();
         measured.add(amounts("time", [1.0; 4])).unwrap();
         measured.add(amounts("other", [1.0, 1.0, 0.0, 1.0])).unwrap();
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn one_name_means_one_thing() {
+    fn rejects_inconsistent_metric() {
         let mut measured = Measured::default();
         measured.add([(Side::Parent, vec![reading("errors", "", Value::Amount(1.0))])]).unwrap();
         for it in [
@@ -217,7 +217,7 @@ mod tests {
             Reading { better: Better::More, ..reading("errors", "", Value::Amount(1.0)) },
         ] {
             let said = measured.clone().add([(Side::Child, vec![it])]).unwrap_err().to_string();
-            assert!(said.starts_with("`errors` is told in different ways"), "{said}");
+            assert!(said.starts_with("`errors` is reported inconsistently"), "{said}");
         }
     }
 

@@ -1,40 +1,40 @@
-//! What one run says of one metric.
+//! One run's value for one metric.
 
 use serde::Serialize;
 
-/// The word by which a line of a program's output tells a metric.
+/// The keyword that starts a metric line in a benchmark's output.
 pub const MARK: &str = "ekiden-metric";
 
-/// Longer names fit nowhere.
+/// Maximum length of a metric name.
 const NAME_CHARS_MAX: usize = 100;
 
-/// Which of two values is the better one.
+/// Whether lower or higher values are better.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Better {
-    /// As of a time.
+    /// Lower is better, as for latency.
     #[default]
     Less,
-    /// As of requests per second.
+    /// Higher is better, as for throughput.
     More,
 }
 
-/// What was measured.
+/// A measured value.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Value {
-    /// So much. Nothing at all means that no work was done.
+    /// An amount. Zero means that no work was done.
     Amount(f64),
-    /// So many of all attempts failed.
+    /// A failure rate.
     Failures {
-        /// At most `of`.
+        /// Number of failures, at most `of`.
         failed: u64,
-        /// None at all means that no work was done.
+        /// Number of attempts. Zero means that no work was done.
         of: u64,
     },
 }
 
 impl Value {
-    /// As one number: of failures their part of all attempts.
+    /// Returns the amount, or the fraction of attempts that failed.
     pub fn figure(self) -> f64 {
         match self {
             Self::Amount(it) => it,
@@ -43,26 +43,26 @@ impl Value {
     }
 }
 
-/// What one run says of one metric.
+/// One run's value for one metric.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Reading {
-    /// Its name: letters, digits and `-_.:/`.
+    /// The name: letters, digits and `-_.:/`.
     pub metric: String,
-    /// What the value is counted in; `s` and `bytes` are shown in larger and smaller units too.
+    /// The unit. Reports scale `s` and `bytes` to larger or smaller units.
     pub unit: String,
-    /// Which of two values is the better one.
+    /// Whether lower or higher values are better.
     pub better: Better,
-    /// What was measured.
+    /// The measured value.
     pub value: Value,
 }
 
 impl Reading {
-    /// Reads `ekiden-metric NAME VALUE [UNIT] [less|more]`; none where a line is something else. A value such as `3/1200`
-    /// is so many failures of so many attempts.
+    /// Parses `ekiden-metric NAME VALUE [UNIT] [less|more]`, or returns `None` for any other line. A value such as
+    /// `3/1200` means failures per attempts.
     ///
     /// # Errors
     ///
-    /// What is wrong with a line that begins as one.
+    /// Returns a message if the line starts with the keyword but is malformed.
     pub fn parse(line: &str) -> Option<Result<Self, String>> {
         let words: Vec<&str> = line.split_whitespace().collect();
         let (mark, rest) = words.split_first()?;
@@ -79,17 +79,17 @@ impl Reading {
             _ => return Err(form()),
         };
         if !is_name(name) {
-            return Err(format!("`{name}` is no name: letters, digits and -_.:/ are"));
+            return Err(format!("invalid name `{name}`: use letters, digits and -_.:/"));
         }
-        let value = amount(value).ok_or_else(|| format!("`{value}` is no value: write 12.5, or 3/1200 of failures"))?;
+        let value = amount(value).ok_or_else(|| format!("invalid value `{value}`: use a number such as 12.5, or failures per attempts such as 3/1200"))?;
         if better == Some(Better::More) && matches!(value, Value::Failures { .. }) {
-            return Err(format!("more of `{name}` cannot be better: it counts failures"));
+            return Err(format!("`{name}` counts failures, so more cannot be better"));
         }
         Ok(Self { metric: (*name).to_owned(), unit: unit.to_owned(), better: better.unwrap_or_default(), value })
     }
 }
 
-/// Whether a metric can have this name.
+/// Returns whether this is a valid metric name.
 pub fn is_name(it: &str) -> bool {
     let is_plain = |it: char| it.is_ascii_alphanumeric() || "-_.:/".contains(it);
     !it.is_empty() && it.len() <= NAME_CHARS_MAX && it.chars().all(is_plain)
@@ -116,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_that_tell_a_metric() {
+    fn parses_metric_lines() {
         let read = |line: &str| {
             let it = Reading::parse(line).unwrap().unwrap();
             (it.metric, it.value, it.unit, it.better)
@@ -137,14 +137,14 @@ mod tests {
     }
 
     #[test]
-    fn lines_that_tell_it_wrongly() {
+    fn rejects_malformed_metric_lines() {
         for (line, why) in [
             ("ekiden-metric p95", "expected `ekiden-metric NAME VALUE"),
             ("ekiden-metric p95 1 ms up", "expected `ekiden-metric NAME VALUE"),
-            ("ekiden-metric p,95 1", "`p,95` is no name"),
-            ("ekiden-metric p95 12,5", "`12,5` is no value"),
-            ("ekiden-metric p95 NaN", "`NaN` is no value"),
-            ("ekiden-metric errors 7/3", "`7/3` is no value"),
+            ("ekiden-metric p,95 1", "invalid name `p,95`"),
+            ("ekiden-metric p95 12,5", "invalid value `12,5`"),
+            ("ekiden-metric p95 NaN", "invalid value `NaN`"),
+            ("ekiden-metric errors 7/3", "invalid value `7/3`"),
             ("ekiden-metric errors 3/7 more", "cannot be better"),
         ] {
             let said = Reading::parse(line).unwrap().unwrap_err();

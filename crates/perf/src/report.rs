@@ -1,4 +1,4 @@
-//! What was found, in the forms that people, CI systems and monitoring read.
+//! Renders results as reports for reviewers, CI systems and monitoring.
 
 pub mod figures;
 mod html;
@@ -13,26 +13,26 @@ pub use markdown::escape_markdown;
 use crate::gate::{Finding, Judgement, Verdict};
 use crate::measured::Pair;
 
-/// A form of a report.
+/// A report format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
-    /// One page that needs nothing else.
+    /// A self-contained HTML page.
     Html,
-    /// For a pull request.
+    /// A table for a pull request.
     Markdown,
-    /// Each metric as a test.
+    /// JUnit XML, with one test per metric.
     Junit,
-    /// Service messages of statistic values.
+    /// TeamCity statistic service messages.
     Teamcity,
-    /// The text format of Prometheus.
+    /// The Prometheus text format.
     Prometheus,
 }
 
 impl Form {
-    /// All that there are.
+    /// All formats.
     pub const ALL: [Self; 5] = [Self::Html, Self::Markdown, Self::Junit, Self::Teamcity, Self::Prometheus];
 
-    /// Its word on a command line.
+    /// Returns the name used on the command line.
     pub const fn word(self) -> &'static str {
         match self {
             Self::Html => "html",
@@ -43,18 +43,18 @@ impl Form {
         }
     }
 
-    /// What it is for, as people read it beside the word.
+    /// Returns the description for help output.
     pub const fn purpose(self) -> &'static str {
         match self {
-            Self::Html => "One page with plots, which needs nothing else",
+            Self::Html => "A self-contained page with plots",
             Self::Markdown => "A table for a pull request",
-            Self::Junit => "JUnit XML: each metric as a test",
-            Self::Teamcity => "Service messages of TeamCity",
-            Self::Prometheus => "Metrics in the text format of Prometheus",
+            Self::Junit => "JUnit XML, with one test per metric",
+            Self::Teamcity => "TeamCity service messages",
+            Self::Prometheus => "Metrics in the Prometheus text format",
         }
     }
 
-    /// The file that has it.
+    /// Returns the report's file name.
     pub const fn file(self) -> &'static str {
         match self {
             Self::Html => "report.html",
@@ -65,7 +65,7 @@ impl Form {
         }
     }
 
-    /// What was found about what has this name.
+    /// Renders the results for the subject called `name`.
     pub fn render(self, name: &str, judgement: &Judgement) -> String {
         match self {
             Self::Html => html::render(name, judgement),
@@ -77,7 +77,7 @@ impl Form {
     }
 }
 
-/// What it comes to, in one line.
+/// Returns a one-line summary.
 pub fn gist(judgement: &Judgement) -> String {
     let those = |verdict: Verdict| {
         let them = judgement.findings.iter().filter(|it| it.verdict == verdict);
@@ -85,33 +85,33 @@ pub fn gist(judgement: &Judgement) -> String {
     };
     match judgement.verdict {
         Verdict::Pass => "no worse than its parent".to_owned(),
-        Verdict::Warn => format!("somewhat worse than its parent: {}", those(Verdict::Warn)),
-        Verdict::Inconclusive => format!("not decided: {}", those(Verdict::Inconclusive)),
+        Verdict::Warn => format!("slightly worse than its parent: {}", those(Verdict::Warn)),
+        Verdict::Inconclusive => format!("inconclusive: {}", those(Verdict::Inconclusive)),
         Verdict::Fail => format!("worse than its parent: {}", those(Verdict::Fail)),
     }
 }
 
-/// The median of each side with its unit; `-` where there is none.
+/// Formats each side's median with its unit, or `-` if there is none.
 pub fn medians(it: &Finding) -> Pair<String> {
     it.medians.map(|median| median.map_or_else(|| "-".to_owned(), |value| figure(it, value)))
 }
 
-/// How much the child has more or less than its parent; empty where that is not known.
+/// Formats the change from parent to child. Empty if unknown.
 pub fn change(it: &Finding) -> String {
     it.ratio.map(|it| figures::change(it.value)).unwrap_or_default()
 }
 
-/// Where that lies with 95 %; empty where it is not known.
+/// Formats the 95% confidence interval. Empty if unknown.
 pub fn interval(it: &Finding) -> String {
     it.ratio.map(|it| format!("{} … {}", figures::change(it.low), figures::change(it.high))).unwrap_or_default()
 }
 
-/// The verdict and what is to be said of it.
+/// Formats the verdict and its explanation.
 pub fn remark(it: &Finding) -> String {
     match (&it.why, it.verdict) {
         (Some(why), verdict) => format!("{}: {why}", verdict.word()),
         (None, Verdict::Fail) => {
-            // Forbidden is what is greater, or of a metric of which more is better, what is less.
+            // The threshold is an upper bound, or a lower bound if higher is better.
             let is_beyond = it.ratio.is_some_and(|ratio| (ratio.value > it.threshold) == (it.threshold > 1.0));
             format!("fail: {}beyond {}", if is_beyond { "" } else { "may be " }, figures::change(it.threshold))
         }
@@ -119,12 +119,12 @@ pub fn remark(it: &Finding) -> String {
     }
 }
 
-/// A value of a metric with its unit; of failures the part that failed.
+/// Formats a value with its unit, or a failure rate as a percentage.
 fn figure(it: &Finding, value: f64) -> String {
     if it.counts_failures { figures::part(value) } else { figures::amount(value, &it.unit) }
 }
 
-/// A text in XML and HTML, in an attribute too. What XML cannot have at all is left out.
+/// Escapes text for XML and HTML, including attributes. Drops control characters.
 fn escaped(text: &str) -> String {
     let mut res = String::with_capacity(text.len());
     for it in text.chars() {

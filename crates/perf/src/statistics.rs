@@ -1,33 +1,33 @@
-//! What can be said of a difference: how large it is, within which bounds, and how easily chance makes it.
+//! Point estimates, confidence intervals and p-values for differences.
 
 use statrs::distribution::{Beta, ContinuousCDF, StudentsT};
 
-/// What is left out on each side of an interval of 95 %.
+/// The probability in each tail of a 95% confidence interval.
 pub(crate) const TAIL: f64 = 0.025;
 
-/// A difference between logarithms.
+/// An estimated log ratio.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Estimate {
-    /// How large it seems.
+    /// The point estimate.
     pub(crate) value: f64,
-    /// Where the interval of 95 % begins.
+    /// Lower bound of the 95% confidence interval.
     pub(crate) low: f64,
-    /// Where it ends.
+    /// Upper bound of that interval.
     pub(crate) high: f64,
-    /// How often chance makes one that is as far above 0, where there is none.
+    /// The one-sided p-value for a true value above 0.
     pub(crate) p: f64,
 }
 
-/// Where there are as many values as this, a fifth of them is left out at each end: a machine that was busy for a moment says
-/// nothing of a build. Fewer say too little without all of them.
+/// From this sample size, a fifth of the values is trimmed at each end, to discard brief load spikes. Smaller samples
+/// need all their values.
 const TRIMMED_FROM: usize = 10;
 
-/// So many of the lowest values are left out, and as many of the highest.
+/// Returns the number of values trimmed at each end.
 const fn trimmed(n_values: usize) -> usize {
     if n_values < TRIMMED_FROM { 0 } else { n_values / 5 }
 }
 
-/// The mean of all values but the lowest and the highest, by Student's t (Tukey and McLaughlin 1963); none of fewer than two.
+/// Estimates the trimmed mean with Student's t (Tukey and McLaughlin 1963). Returns `None` for fewer than two values.
 pub(crate) fn mean(values: &[f64]) -> Option<Estimate> {
     let t = distribution(values.len())?;
     let sorted = sorted(values);
@@ -35,15 +35,14 @@ pub(crate) fn mean(values: &[f64]) -> Option<Estimate> {
     let mean = kept.iter().sum::<f64>() / kept.len() as f64;
     let error = deviation_of(&sorted) / (values.len() as f64).sqrt();
     if error == 0.0 {
-        // As of instructions that are counted: there is no chance in it.
+        // A deterministic metric, such as an instruction count.
         return Some(Estimate { value: mean, low: mean, high: mean, p: if mean > 0.0 { 0.0 } else { 1.0 } });
     }
     let reach = t.inverse_cdf(1.0 - TAIL) * error;
     Some(Estimate { value: mean, low: mean - reach, high: mean + reach, p: t.sf(mean / error) })
 }
 
-/// The standard deviation that values have as far as their [`mean`] is concerned: what it leaves out counts as the last value
-/// that it does not.
+/// Returns the standard deviation that applies to [`mean`], from the winsorized values.
 pub(crate) fn deviation(values: &[f64]) -> f64 {
     deviation_of(&sorted(values))
 }
@@ -63,20 +62,20 @@ fn sorted(values: &[f64]) -> Vec<f64> {
     sorted
 }
 
-/// How the [`mean`] of so many values is distributed, in units of its error; none of fewer than two.
+/// Returns the distribution of [`mean`] in units of its standard error, or `None` for fewer than two values.
 fn distribution(n_values: usize) -> Option<StudentsT> {
     StudentsT::new(0.0, 1.0, (n_values - 2 * trimmed(n_values)) as f64 - 1.0).ok()
 }
 
-/// Below which a part of all t lie that are made of so many values; infinite for fewer than two.
+/// Returns a quantile of that distribution. Infinite for fewer than two values.
 pub(crate) fn quantile(part: f64, n_values: usize) -> f64 {
     distribution(n_values).map_or(f64::INFINITY, |it| it.inverse_cdf(part))
 }
 
-/// How a rate is to the one before, from what was counted: `(events, attempts)`. None without attempts on both sides.
+/// Estimates the ratio of two rates, each given as `(events, attempts)`. Returns `None` unless both have attempts.
 ///
-/// Exact for events that are independent: given their sum, those of one side have a binomial distribution
-/// (Przyborowski and Wilenski 1940), whose interval is that of Clopper and Pearson.
+/// Exact for independent events: given the total, one side's count is binomial (Przyborowski and Wilenski 1940), so the
+/// Clopper-Pearson interval applies.
 pub(crate) fn rates(before: (u64, u64), now: (u64, u64)) -> Option<Estimate> {
     let [(a, a_of), (b, b_of)] = [before, now].map(|(n, of)| (n as f64, of as f64));
     if a_of == 0.0 || b_of == 0.0 {
@@ -95,7 +94,7 @@ pub(crate) fn rates(before: (u64, u64), now: (u64, u64)) -> Option<Estimate> {
     })
 }
 
-/// The same probabilities after Holm: one below a level is so rarely by chance, however many were looked at.
+/// Applies Holm's correction for multiple comparisons.
 pub(crate) fn holm(p: &[f64]) -> Vec<f64> {
     let mut order: Vec<usize> = (0..p.len()).collect();
     order.sort_by(|a, b| p[*a].total_cmp(&p[*b]));
@@ -114,15 +113,15 @@ mod tests {
 
     #[track_caller]
     fn near(seen: f64, expect: f64) {
-        assert!((seen - expect).abs() < 1e-6 * expect.abs().max(1.0), "{seen}, not {expect}");
+        assert!((seen - expect).abs() < 1e-6 * expect.abs().max(1.0), "expected {expect}, got {seen}");
     }
 
-    /// By how much more each patient slept with the second drug than with the first: R's data `sleep`.
+    /// Each patient's extra sleep with the second drug compared with the first, from R's `sleep` data set.
     const SLEEP: [f64; 10] = [1.2, 2.4, 1.3, 1.3, 0.0, 1.0, 1.8, 0.8, 4.6, 1.4];
 
     /// SciPy 1.17: `ttest_1samp` of the first nine, its `confidence_interval()`, and the p of `alternative="greater"`.
     #[test]
-    fn means_of_few_are_those_of_students_t() {
+    fn small_sample_mean_matches_t_test() {
         let it = mean(&SLEEP[..9]).unwrap();
         near(it.value, 1.6);
         near(it.low, 0.598_516_684);
@@ -133,7 +132,7 @@ mod tests {
     /// SciPy 1.17: `mstats.trimmed_mean_ci(SLEEP, limits=(0.2, 0.2))`, and `t.sf` of the mean by `mstats.trimmed_stde` with
     /// 5 degrees of freedom.
     #[test]
-    fn means_of_more_leave_out_what_is_far_off() {
+    fn trimmed_mean_ignores_outliers() {
         let it = mean(&SLEEP).unwrap();
         near(it.value, 4.0 / 3.0);
         near(it.low, 0.880_825_83);
@@ -144,16 +143,16 @@ mod tests {
     }
 
     #[test]
-    fn what_never_differs_leaves_no_doubt() {
+    fn constant_values_have_zero_width_interval() {
         let it = |value: f64| mean(&[value; 5]).map(|it| (it.low, it.high, it.p));
         assert_eq!([it(0.5), it(0.0)], [Some((0.5, 0.5, 0.0)), Some((0.0, 0.0, 1.0))]);
         assert_eq!([mean(&[]), mean(&[0.5])], [None, None]);
     }
 
-    /// R prints for `poisson.test(c(11, 6+8+7), c(800, 1083+1050+878))`, an example of its page: ratio 1.971488, 0.8584264 to
-    /// 4.2772659. The one-sided p is from SciPy 1.17's `binomtest(11, 32, 800 / 3811)`.
+    /// R's documented example `poisson.test(c(11, 6+8+7), c(800, 1083+1050+878))` gives the ratio 1.971488 and the
+    /// interval 0.8584264 to 4.2772659. The one-sided p is from SciPy 1.17's `binomtest(11, 32, 800 / 3811)`.
     #[test]
-    fn rates_are_those_of_r() {
+    fn rate_ratio_matches_r() {
         let it = rates((6 + 8 + 7, 1083 + 1050 + 878), (11, 800)).unwrap();
         near(it.value.exp(), 1.971_488_1);
         near(it.low.exp(), 0.858_426_4);
@@ -162,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn rates_without_events_on_a_side() {
+    fn rate_ratio_handles_zero_events() {
         assert_eq!(rates((0, 0), (0, 100)), None);
         near(rates((0, 100), (0, 100)).unwrap().p, 1.0);
         // SciPy's `binomtest(5, 5, 0.5)`: from 0.4781762 to 1, and 0.03125.
@@ -176,7 +175,7 @@ mod tests {
 
     /// `p.adjust(c(.01, .04, .03, .005), "holm")` in R, and `multipletests` of statsmodels 0.15.
     #[test]
-    fn many_looks_make_each_count_less() {
+    fn holm_matches_r() {
         for (seen, expect) in holm(&[0.01, 0.04, 0.03, 0.005]).into_iter().zip([0.03, 0.06, 0.06, 0.02]) {
             near(seen, expect);
         }

@@ -1,28 +1,28 @@
-//! Definitions as users have them, and any others.
+//! Sample and generated app definitions.
 
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 use serde_json::{Map, Value, json};
 
-/// So many are made beside the samples.
+/// Number of generated definitions.
 const MADE: usize = 500;
 
-/// The samples, and some hundred of any form; the same each time.
+/// Returns the samples and a deterministic set of generated definitions.
 pub fn definitions() -> Vec<Value> {
     let mut runner = TestRunner::deterministic();
     let made = (0..MADE).map(|n| {
-        let mut app = any_app().new_tree(&mut runner).expect("nothing is filtered out").current();
+        let mut app = any_app().new_tree(&mut runner).expect("the strategy has no filters").current();
         app["id"] = json!(format!("/made/app-{n}"));
         app
     });
     samples().into_iter().chain(made).collect()
 }
 
-/// Definitions of the kinds that Marathon's documentation and its users have.
+/// Returns definitions typical of Marathon's documentation and users.
 pub fn samples() -> Vec<Value> {
     vec![
-        // Bridge networking with port mappings, in the dialect of 1.4 and before.
+        // Bridge networking with port mappings, in the format of Marathon 1.4 and earlier.
         json!({
             "id": "bridged-webapp",
             "cmd": "python3 -m http.server 8080",
@@ -43,7 +43,7 @@ pub fn samples() -> Vec<Value> {
                 "maxConsecutiveFailures": 3, "timeoutSeconds": 20,
             }],
         }),
-        // Host networking, volumes, constraints and a check by command.
+        // Host networking, volumes, constraints and a command check.
         json!({
             "id": "/product/us-east/service/myapp",
             "cmd": "env && sleep 300",
@@ -75,7 +75,7 @@ pub fn samples() -> Vec<Value> {
             "upgradeStrategy": { "minimumHealthCapacity": 0.5, "maximumOverCapacity": 0.2 },
             "taskKillGracePeriodSeconds": 30,
         }),
-        // The dialect of 1.5 and later.
+        // The format of Marathon 1.5 and later.
         json!({
             "id": "/networking/bridge",
             "networks": [{ "mode": "container/bridge" }],
@@ -87,7 +87,7 @@ pub fn samples() -> Vec<Value> {
             "unreachableStrategy": { "inactiveAfterSeconds": 300, "expungeAfterSeconds": 600 },
             "killSelection": "OLDEST_FIRST",
         }),
-        // What a client writes that fills in every field it knows.
+        // Output of a client that sends every field it knows.
         json!({
             "id": "/filled", "cmd": "sleep 1", "args": null, "constraints": [], "user": null, "env": {}, "executor": "",
             "storeUrls": [], "ports": [], "dependencies": null, "fetch": [], "secrets": {}, "residency": null,
@@ -105,7 +105,7 @@ pub fn samples() -> Vec<Value> {
     ]
 }
 
-/// Any valid app, in either dialect, with any of its fields.
+/// Generates a valid app in the legacy or current format.
 pub fn any_app() -> impl Strategy<Value = Value> {
     (any_container(), any_common(), any_policy(), prop::option::of(any_check()), any_data()).prop_map(
         |(mut app, common, policy, check, data)| {
@@ -188,7 +188,7 @@ fn any_container() -> impl Strategy<Value = Value> {
         let numbers: Vec<u16> = ports.iter().zip(0..).map(|(it, n)| it.1.min(1) * (9000 + n)).collect();
         match kind {
             0 => json!({ "container": { "docker": { "image": "x:1" } } }),
-            // The old dialect's list, empty, as the client `marathon` writes it beside the new one's.
+            // The `marathon` client sends an empty legacy list next to the current one.
             1 => json!({
                 "container": { "docker": { "image": "x", "portMappings": [] }, "portMappings": mappings },
                 "networks": [{ "mode": "container/bridge" }],

@@ -1,17 +1,17 @@
-//! The words of a command as one line for `/bin/sh -c`, and back.
+//! Converts between an argument list and a command line for `/bin/sh -c`.
 //!
-//! A pod's check may give its command as words; agents run every check's command by a shell. The line has one form
-//! only, so that it can be told from one that a user wrote and be printed as words again.
+//! A pod's health check may use `argv`, but agents run all checks through a shell. The generated line has one canonical
+//! form, so that it can be distinguished from a user's and converted back.
 
 const PREFIX: &str = "exec";
 
-/// The line that runs these words: `exec 'curl' '-f'`.
+/// Returns the command line that runs these arguments: `exec 'curl' '-f'`.
 pub(crate) fn line(words: &[String]) -> String {
     let quoted = words.iter().map(|it| format!(" '{}'", it.replace('\'', r"'\''")));
     PREFIX.chars().chain(quoted.collect::<String>().chars()).collect()
 }
 
-/// The words that [`line()`] made this of; `None` for any other line.
+/// Reverses [`line()`]. Returns `None` for any other command line.
 pub(crate) fn words(text: &str) -> Option<Vec<String>> {
     let mut rest = text.strip_prefix(PREFIX)?;
     let mut words = Vec::new();
@@ -33,14 +33,14 @@ pub(crate) fn words(text: &str) -> Option<Vec<String>> {
     (!words.is_empty()).then_some(words)
 }
 
-/// A word as people write it in a shell: quoted where it has to be.
+/// Quotes a shell argument if necessary.
 pub fn word(text: &str) -> String {
     let is_plain = |it: char| it.is_ascii_alphanumeric() || "-_./:=,@%+".contains(it);
     let is_bare = !text.is_empty() && text.chars().all(is_plain);
     if is_bare { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }
 
-/// A text's beginning, at most so many bytes of it.
+/// Truncates a string to `bytes_max` bytes and appends an ellipsis if it was longer.
 pub fn clip(text: &str, bytes_max: usize) -> String {
     if text.len() <= bytes_max {
         return text.to_owned();
@@ -54,7 +54,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn a_line_runs_its_words() {
+    fn quotes_arguments_and_rejects_other_lines() {
         let given = ["curl", "-f", "it's $HOME"].map(str::to_owned);
         assert_eq!(line(&given), r"exec 'curl' '-f' 'it'\''s $HOME'");
         for other in ["exec", "exec curl", "exec 'a", "exec 'a'b", "true", "exec 'a' ", ""] {
@@ -64,7 +64,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn words_come_back(given in prop::collection::vec(".{0,8}|[' \\\\a]{0,6}", 1..4)) {
+        fn arguments_round_trip(given in prop::collection::vec(".{0,8}|[' \\\\a]{0,6}", 1..4)) {
             prop_assert_eq!(words(&line(&given)), Some(given));
         }
     }

@@ -1,24 +1,24 @@
-//! Counts what reading an input does: a test shows by it that twice the input is about twice the work.
+//! Counts the work done to parse an input, so that tests can check that it grows linearly.
 //!
-//! One unit is a value looked at, a comparison, or so many bytes written. Nothing is counted outside of tests.
+//! One unit is a value visited, a comparison or a byte written. Nothing is counted outside tests.
 
 #[cfg(any(test, feature = "testing"))]
 thread_local! {
     static DONE: std::cell::Cell<u64> = const { std::cell::Cell::new(0) };
 }
 
-/// Notes work of this size.
+/// Records units of work.
 #[cfg(any(test, feature = "testing"))]
 pub(crate) fn did(units: usize) {
     DONE.set(DONE.get() + units as u64);
 }
 
-/// Notes work of this size.
+/// Does nothing outside tests.
 #[cfg(not(any(test, feature = "testing")))]
 #[inline]
 pub(crate) const fn did(_units: usize) {}
 
-/// What this thread has done while `f` ran.
+/// Returns the work that this thread did while `f` ran.
 #[cfg(any(test, feature = "testing"))]
 pub fn of(f: impl FnOnce()) -> u64 {
     let before = DONE.get();

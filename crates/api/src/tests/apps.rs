@@ -15,7 +15,7 @@ use cluster::{AppId, AppSpec, Command};
 use serde_json::{Value, json};
 
 #[tokio::test]
-async fn a_posted_app_is_answered_whole() {
+async fn create_returns_full_definition() {
     let world = World::new();
     let answer = world.ask("POST /v2/apps", app("/pay/api", 2)).await;
     assert_eq!(answer.status, 201, "{}", answer.text);
@@ -67,7 +67,7 @@ async fn a_posted_app_is_answered_whole() {
 }
 
 #[tokio::test]
-async fn an_app_on_the_host_network_has_a_default_port() {
+async fn host_network_app_has_default_port() {
     let world = World::new();
     let body = json!({ "id": "/a", "cmd": "sleep 100", "container": { "docker": { "image": "busybox" } } });
     let body = world.ask("POST /v2/apps", body).await.json();
@@ -79,7 +79,7 @@ async fn an_app_on_the_host_network_has_a_default_port() {
 }
 
 #[tokio::test]
-async fn both_dialects_mean_the_same() {
+async fn legacy_and_current_formats_are_equivalent() {
     let old = json!({
         "id": "/a", "instances": 0, "uris": [], "ports": null, "dependencies": null,
         "container": {
@@ -106,7 +106,7 @@ async fn both_dialects_mean_the_same() {
 }
 
 #[tokio::test]
-async fn get_shows_what_runs() {
+async fn get_includes_running_tasks() {
     let world = World::new();
     world.run(app("/pay/api", 2)).await;
     let info = world.ask("GET /v2/apps//pay/api", Value::Null).await.json()["app"].clone();
@@ -128,7 +128,7 @@ async fn get_shows_what_runs() {
 }
 
 #[tokio::test]
-async fn a_task_without_results_has_no_list_of_them() {
+async fn task_omits_empty_health_results() {
     let world = World::new();
     world.ask("POST /v2/apps", app("/a", 1)).await;
     world.fake.plan();
@@ -143,7 +143,7 @@ async fn a_task_without_results_has_no_list_of_them() {
 }
 
 #[tokio::test]
-async fn lists_are_filtered_and_embed_what_is_asked_for() {
+async fn list_supports_filters_and_embeds() {
     let world = World::new();
     for (id, cmd, team) in [("/pay/api", "serve --api", "pay"), ("/pay/db", "Serve", "db"), ("/web", "run", "pay")] {
         world
@@ -204,12 +204,12 @@ async fn put_creates_then_merges_top_level_fields() {
     assert_eq!(replaced.status, 200, "{}", replaced.text);
     world.fake.settle();
     let info = world.ask("GET /v2/apps/a", Value::Null).await.json()["app"].clone();
-    assert_eq!((&info["cpus"], &info["instances"]), (&json!(1), &json!(1)), "defaults are back");
+    assert_eq!((&info["cpus"], &info["instances"]), (&json!(1), &json!(1)), "defaults are restored");
     assert!(info.get("healthChecks").is_none());
 }
 
 #[tokio::test]
-async fn patch_changes_what_is_there_and_null_is_as_absent() {
+async fn patch_requires_existing_app_and_ignores_null() {
     let world = World::new();
     assert_eq!(world.ask("PATCH /v2/apps/a", json!({ "instances": 1 })).await.status, 404);
     let mut body = app("/a", 1);
@@ -225,7 +225,7 @@ async fn patch_changes_what_is_there_and_null_is_as_absent() {
 }
 
 #[tokio::test]
-async fn a_merge_patch_unsets_with_null_at_every_depth() {
+async fn merge_patch_unsets_nested_fields_with_null() {
     let world = World::new();
     let mut body = app("/a", 1);
     body["env"] = json!({ "A": "1", "B": "2" });
@@ -251,7 +251,7 @@ async fn a_merge_patch_unsets_with_null_at_every_depth() {
         assert_eq!(info["cpus"], 1, "the default");
         assert!(info.get("user").is_none());
         assert_eq!(info["container"]["docker"]["forcePullImage"], false);
-        assert_eq!(info["container"]["docker"]["image"], "nginx:1.25", "what is not named stays");
+        assert_eq!(info["container"]["docker"]["image"], "nginx:1.25", "omitted fields are unchanged");
     }
 }
 
@@ -274,7 +274,7 @@ async fn several_apps_change_in_one_deployment() {
 }
 
 #[tokio::test]
-async fn a_stored_version_is_rolled_back_to() {
+async fn rolls_back_to_stored_version() {
     let world = World::new();
     world.run(app("/a", 1)).await;
     world.ask("PUT /v2/apps/a", json!({ "env": { "NEW": "1" } })).await;
@@ -328,11 +328,11 @@ async fn a_stored_version_is_rolled_back_to() {
     world.fake.settle();
     let info = world.ask("GET /v2/apps/a", Value::Null).await.json()["app"].clone();
     assert!(info.get("env").is_none());
-    assert_ne!(info["version"], json!(versions[1]), "a roll-back is a new version");
+    assert_ne!(info["version"], json!(versions[1]), "a rollback creates a new version");
 }
 
 #[tokio::test]
-async fn conflicts_are_answered_as_marathon_does() {
+async fn conflict_responses_match_marathon() {
     let world = World::new();
     let created = world.ask("POST /v2/apps", app("/a", 1)).await;
     let deployment = created.header("marathon-deployment-id").to_owned();
@@ -356,7 +356,7 @@ async fn conflicts_are_answered_as_marathon_does() {
 }
 
 #[tokio::test]
-async fn restart_and_delete_answer_with_their_deployment() {
+async fn restart_and_delete_return_deployment() {
     let world = World::new();
     world.run(app("/a", 2)).await;
     let before = world.tasks("/a").await;
@@ -371,7 +371,7 @@ async fn restart_and_delete_answer_with_their_deployment() {
     let deleted = world.ask("DELETE /v2/apps/a", Value::Null).await;
     assert_eq!(deleted.status, 200);
     assert!(deleted.json()["version"].is_string());
-    assert_eq!(world.ask("GET /v2/apps/a", Value::Null).await.status, 404, "users see it no more");
+    assert_eq!(world.ask("GET /v2/apps/a", Value::Null).await.status, 404, "the app is no longer visible");
     assert_eq!(world.ask("DELETE /v2/apps/a", Value::Null).await.status, 404);
     assert_eq!(world.ask("POST /v2/apps/a/restart", Value::Null).await.status, 404);
     world.fake.settle();
@@ -379,7 +379,7 @@ async fn restart_and_delete_answer_with_their_deployment() {
 }
 
 #[tokio::test]
-async fn what_has_no_effect_is_named() {
+async fn warns_about_unknown_fields() {
     let world = World::new();
     let mut body = app("/a", 0);
     body["instnaces"] = json!(3);
@@ -397,7 +397,7 @@ async fn what_has_no_effect_is_named() {
 }
 
 #[tokio::test]
-async fn what_is_odd_but_works_is_not_refused_when_strict() {
+async fn strict_mode_accepts_unusual_but_effective_fields() {
     let world = World::new();
     let mut body = app("/a", 0);
     body["healthChecks"] = json!([{ "intervalSeconds": 5, "timeoutSeconds": 10 }]);
@@ -407,7 +407,7 @@ async fn what_is_odd_but_works_is_not_refused_when_strict() {
 }
 
 #[tokio::test]
-async fn another_number_is_all_that_is_said_where_nothing_else_is_asked_for() {
+async fn instance_only_update_submits_scale_command() {
     let world = World::new();
     world.run(app("/a", 1)).await;
     world.run(app("/b", 1)).await;
@@ -434,7 +434,7 @@ async fn another_number_is_all_that_is_said_where_nothing_else_is_asked_for() {
     let unset = [("content-type", "application/merge-patch+json")];
     let answer = world.send("PATCH /v2/apps//a?force=true", &unset, r#"{"instances":null}"#).await;
     assert_eq!(answer.status, 200, "{}", answer.text);
-    assert!(matches!(world.fake.last(), Some(Command::PutApps { .. })), "the default is asked for");
+    assert!(matches!(world.fake.last(), Some(Command::PutApps { .. })), "null resets the field to its default");
 
     for (body, why) in [
         (json!({ "instances": -1 }), "/instances"),
@@ -453,7 +453,7 @@ async fn another_number_is_all_that_is_said_where_nothing_else_is_asked_for() {
 }
 
 #[tokio::test]
-async fn nobody_holds_a_state_while_a_change_is_made() {
+async fn handlers_release_state_before_submitting() {
     let world = World::new();
     let pod = json!({ "id": "/pod", "containers": [{ "name": "a", "resources": { "cpus": 0.1, "mem": 32 },
         "image": { "kind": "DOCKER", "id": "nginx:1.25" } }] });
@@ -476,7 +476,7 @@ async fn nobody_holds_a_state_while_a_change_is_made() {
 }
 
 #[tokio::test]
-async fn a_job_is_scaled_to_one_or_none() {
+async fn job_scales_only_to_zero_or_one() {
     let world = World::new();
     let raise = cluster::Command::Raise { level: cluster::state::level::LEVEL };
     world.fake.apply(cluster::Principal::Leader, raise).unwrap();

@@ -1,6 +1,6 @@
-//! Numbers, as people and programs read them.
+//! Number formatting.
 
-/// A value in the unit that leaves it short: `12.5 ms`, `45.1 MiB`, `1200 req/s`.
+/// Formats a value in a convenient unit: `12.5 ms`, `45.1 MiB`, `1200 req/s`.
 pub fn amount(value: f64, unit: &str) -> String {
     let scales: &[(f64, &str)] = match unit {
         "s" => &[(1.0, "s"), (1e-3, "ms"), (1e-6, "µs"), (1e-9, "ns")],
@@ -12,14 +12,14 @@ pub fn amount(value: f64, unit: &str) -> String {
     format!("{} {unit}", short(value / scale)).trim_end().to_owned()
 }
 
-/// A part of a whole: `0.25 %`.
+/// Formats a fraction as a percentage: `0.25 %`.
 pub fn part(value: f64) -> String {
     let text = short(value * 100.0);
     let text = if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.') } else { &text };
     format!("{text} %")
 }
 
-/// By how much something differs that is so many times as large: `+28.4 %`.
+/// Formats a ratio as a signed change: `+28.4 %`.
 pub fn change(ratio: f64) -> String {
     let percent = (ratio - 1.0) * 100.0;
     if percent.is_infinite() {
@@ -30,12 +30,12 @@ pub fn change(ratio: f64) -> String {
     format!("{} %", text.replace('-', "−"))
 }
 
-/// A number for programs, by its first six digits.
+/// Formats a machine-readable number with six significant digits.
 pub fn plain(value: f64) -> String {
     format!("{value:.5e}").parse::<f64>().unwrap_or(value).to_string()
 }
 
-/// A number by its first four digits; whole ones without a point.
+/// Formats four significant digits. Whole numbers have no decimal point.
 fn short(value: f64) -> String {
     let digits_before = if value == 0.0 { 1 } else { value.abs().log10().floor() as i32 + 1 };
     let decimals = if value.fract() == 0.0 { 0 } else { (4 - digits_before).clamp(0, 9) as usize };
@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_short_and_say_their_unit() {
+    fn formats_amounts_with_scaled_units() {
         for (value, unit, expect) in [
             (1.284, "s", "1.284 s"),
             (0.0123, "s", "12.30 ms"),
@@ -64,13 +64,13 @@ mod tests {
     }
 
     #[test]
-    fn changes_say_which_way() {
+    fn formats_signed_changes() {
         let seen = [1.284, 0.909_09, 1.000_01, 0.9999, 4.5, f64::INFINITY, 0.0].map(change);
         assert_eq!(seen, ["+28.4 %", "−9.1 %", "0.0 %", "0.0 %", "+350 %", "+∞ %", "−100 %"]);
     }
 
     #[test]
-    fn programs_get_six_digits() {
+    fn plain_has_six_significant_digits() {
         let seen = [1.0, 1.284_000_1, 47_290_778.0, 0.000_012_345_67, f64::INFINITY].map(plain);
         assert_eq!(seen, ["1", "1.284", "47290800", "0.0000123457", "inf"]);
     }

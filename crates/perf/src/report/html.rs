@@ -1,4 +1,4 @@
-//! One page that needs nothing else: no script, and style and plots stand in it.
+//! A self-contained HTML report with inline styles and plots and no scripts.
 
 use super::{change, escaped, gist, interval, medians, plot, remark};
 use crate::gate::{Finding, Judgement, Verdict};
@@ -23,9 +23,8 @@ pub(super) fn render(name: &str, judgement: &Judgement) -> String {
 <main>
 <h1>Performance of {name}</h1>
 <p class="gist {word}">{mark} <strong>{word}</strong> {gist}</p>
-{cards}<p class="how">From {n_blocks} blocks. Each compares runs of parent and child that were made next to each other. The bar has the
-real change in it with 95 % certainty; a metric fails where all of the bar is worse than the parent, and it reaches the
-dashed line.</p>
+{cards}<p class="how">Based on {n_blocks} blocks of adjacent parent and child runs. Each bar is the 95 % confidence
+interval of the change. A metric fails if the whole bar is worse than the parent and reaches the dashed line.</p>
 </main>
 </body>
 </html>
@@ -51,7 +50,7 @@ fn card(it: &Finding) -> String {
     )
 }
 
-/// A sign that says the same as the word and the colour.
+/// Returns an icon for the verdict, which accompanies its text and colour.
 fn mark(verdict: Verdict) -> String {
     let path = match verdict {
         Verdict::Pass => "M3 8.5l3.5 3.5L13 4.5",

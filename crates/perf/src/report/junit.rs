@@ -1,4 +1,4 @@
-//! Each metric as a test, as JUnit's XML has them: what CI systems list, and mark red.
+//! A JUnit XML report with one test case per metric, for CI systems.
 
 use super::{change, escaped, interval, remark};
 use crate::gate::{Judgement, Verdict};
@@ -22,7 +22,7 @@ pub(super) fn render(name: &str, judgement: &Judgement) -> String {
             Verdict::Inconclusive => format!(r#"<skipped message="{}"/>"#, escaped(&remark(it))),
             Verdict::Pass | Verdict::Warn => format!("<system-out>{said}</system-out>"),
         };
-        // A String takes all.
+        // Writing to a `String` cannot fail.
         let _ = writeln!(text, r#"    <testcase classname="{name}" name="{metric}">{inner}</testcase>"#);
     }
     text + "  </testsuite>\n</testsuites>\n"

@@ -13,14 +13,14 @@ pub(super) fn render(name: &str, judgement: &Judgement) -> String {
             if it.verdict == Verdict::Pass { remark(it) } else { format!("**{}**", escape_markdown(&remark(it))) };
         let cells = [it.metric.clone(), sides.parent, sides.child, change(it), interval(it)];
         let cells = cells.map(|it| escape_markdown(&it)).join(" | ");
-        // A String takes all.
+        // Writing to a `String` cannot fail.
         let _ = writeln!(text, "| {cells} | {said} |");
     }
     let _ = writeln!(text, "\n{}, from {} blocks.", escape_markdown(&sentence(&gist(judgement))), judgement.n_blocks);
     text
 }
 
-/// With a capital at its beginning.
+/// Capitalizes the first letter.
 fn sentence(text: &str) -> String {
     let mut chars = text.chars();
     chars.next().map(|it| it.to_uppercase().chain(chars).collect()).unwrap_or_default()

@@ -1,4 +1,4 @@
-//! Plots, as SVG that stands in a page and has its colours from there.
+//! Inline SVG plots, coloured by the page's styles.
 
 use super::{change, figure, figures, interval as bounds};
 use crate::gate::Finding;
@@ -6,25 +6,25 @@ use crate::measured::Pair;
 use crate::reading::Better;
 use std::fmt::Write as _;
 
-/// As wide as the narrowest screens leave it; the text in it is then as large as the rest.
+/// Fits the narrowest screens without scaling the text.
 const WIDTH: f64 = 264.0;
 
-/// Where the change lies, beside none at all and the one from which it fails.
+/// Plots the confidence interval with lines for no change and the failure threshold.
 pub(super) fn interval(it: &Finding) -> Option<String> {
-    /// Leaves room for a word beside each line.
+    /// Space for a label next to each line.
     const MARGIN: f64 = 56.0;
     let ratio = it.ratio?;
     let shown = [ratio.value, ratio.low, ratio.high, it.threshold, 1.0];
     let logs = shown.into_iter().filter(|it| it.is_finite() && *it > 0.0).map(f64::ln);
     let (from, to) = logs.fold((f64::INFINITY, f64::NEG_INFINITY), |(from, to), it| (from.min(it), to.max(it)));
-    // What is infinite ends at the edge.
+    // Infinite values are clamped to the edge.
     let x = |ratio: f64| (MARGIN + (ratio.ln() - from) / (to - from) * (WIDTH - 2.0 * MARGIN)).clamp(6.0, WIDTH - 6.0);
     let [value, low, high, limit, same] = shown.map(x);
     let sides = match it.better {
         Better::Less => Pair { parent: ("end", -4.0), child: ("start", 4.0) },
         Better::More => Pair { parent: ("start", 4.0), child: ("end", -4.0) },
     };
-    let label = format!("{}, with 95 % certainty {}", change(it), bounds(it));
+    let label = format!("{}, 95 % confidence interval {}", change(it), bounds(it));
     let (allowed, at_same, at_limit) = (figures::change(it.threshold), same + sides.parent.1, limit + sides.child.1);
     Some(format!(
         r#"<svg class="plot" viewBox="0 0 {WIDTH} 48" width="{WIDTH}" role="img" aria-label="{label}">
@@ -37,7 +37,7 @@ pub(super) fn interval(it: &Finding) -> Option<String> {
     ))
 }
 
-/// What each run said, block by block: the parent's as rings, the child's as dots.
+/// Plots each run by block: the parent as rings and the child as dots.
 pub(super) fn blocks(it: &Finding) -> Option<String> {
     let (top, bottom) = (10.0, 86.0);
     let all = it.blocks.iter().flat_map(|it| it.parent.iter().chain(&it.child)).filter(|it| it.is_finite());
@@ -53,7 +53,7 @@ pub(super) fn blocks(it: &Finding) -> Option<String> {
         for (side, values, aside) in [("parent", &block.parent, 0.3), ("child", &block.child, 0.7)] {
             let x = 8.0 + (n as f64 + aside) * step;
             for value in values.iter().filter(|it| it.is_finite()) {
-                // A String takes all.
+                // Writing to a `String` cannot fail.
                 let _ = writeln!(dots, r#"<circle class="{side}" cx="{x:.1}" cy="{:.1}" r="3"/>"#, y(*value));
             }
         }

@@ -1,30 +1,30 @@
-//! Metrics in the text format of Prometheus, for a Pushgateway or the node exporter's directory.
+//! The Prometheus text format, for a Pushgateway or the node exporter's textfile directory.
 
 use super::figures::plain;
 use crate::gate::{Finding, Judgement, Verdict};
 use std::fmt::Write as _;
 
-/// What a family says of a metric, each value with that of its own label.
+/// Extracts a metric family's samples from a finding, as label values and numbers.
 type Values = fn(&Finding) -> Vec<(&'static str, f64)>;
 
 pub(super) fn render(name: &str, judgement: &Judgement) -> String {
     let mut text = String::new();
     let all: [(&str, &str, &str, Values); 3] = [
-        ("value", "side", "The median of a side's values; of failures their part of all attempts.", |it| {
+        ("value", "side", "The median of each side, or its failure rate.", |it| {
             let sides = [("parent", it.medians.parent), ("child", it.medians.child)];
             sides.into_iter().filter_map(|(side, value)| Some((side, value?))).collect()
         }),
-        ("ratio", "bound", "The child's value as a multiple of the parent's, with the interval of 95 %.", |it| {
+        ("ratio", "bound", "The ratio of child to parent, with its 95 % confidence interval.", |it| {
             let ratio = it.ratio.map(|it| vec![("value", it.value), ("low", it.low), ("high", it.high)]);
             ratio.unwrap_or_default()
         }),
-        ("verdict", "verdict", "1 for what is said of a metric, 0 for what is not.", |it| {
+        ("verdict", "verdict", "1 for the metric's verdict, 0 for the others.", |it| {
             let all = [Verdict::Pass, Verdict::Warn, Verdict::Inconclusive, Verdict::Fail];
             all.map(|verdict| (verdict.word(), f64::from(u8::from(it.verdict == verdict)))).into()
         }),
     ];
     for (family, label, help, values) in all {
-        // A String takes all.
+        // Writing to a `String` cannot fail.
         let _ = writeln!(text, "# HELP ekiden_perf_{family} {help}\n# TYPE ekiden_perf_{family} gauge");
         for it in &judgement.findings {
             let labels =

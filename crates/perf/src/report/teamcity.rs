@@ -1,4 +1,4 @@
-//! Service messages, from which TeamCity draws how a metric goes from build to build.
+//! TeamCity service messages, which chart each metric across builds.
 
 use crate::gate::Judgement;
 use std::fmt::Write as _;
@@ -10,7 +10,7 @@ pub(super) fn render(name: &str, judgement: &Judgement) -> String {
         for (what, value) in [("parent", it.medians.parent), ("child", it.medians.child), ("ratio", ratio)] {
             let Some(value) = value.filter(|it| it.is_finite()) else { continue };
             let key = escaped(&format!("{name} {} {what}", it.metric));
-            // More decimals are not taken. A String takes all.
+            // TeamCity accepts at most six decimals. Writing to a `String` cannot fail.
             let value = format!("{value:.6}");
             let value = value.trim_end_matches('0').trim_end_matches('.');
             let _ = writeln!(text, "##teamcity[buildStatisticValue key='{key}' value='{value}']");
@@ -19,7 +19,7 @@ pub(super) fn render(name: &str, judgement: &Judgement) -> String {
     text
 }
 
-/// A value of a service message, by the rules of its makers.
+/// Escapes a service message value by TeamCity's rules.
 fn escaped(text: &str) -> String {
     let mut res = String::with_capacity(text.len());
     for it in text.chars() {
@@ -27,7 +27,7 @@ fn escaped(text: &str) -> String {
             '|' | '\'' | '[' | ']' => res.extend(['|', it]),
             '\n' => res += "|n",
             '\r' => res += "|r",
-            // Each half of what UTF-16 has as two.
+            // Escape each half of a UTF-16 surrogate pair separately.
             it if !it.is_ascii() => {
                 for unit in it.encode_utf16(&mut [0; 2]) {
                     let _ = write!(res, "|0x{unit:04x}");

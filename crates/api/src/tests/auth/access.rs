@@ -1,4 +1,4 @@
-//! Who may ask for what, and what he is answered: every route, every role, inside and outside of the scope.
+//! Authorization of every route for every role, inside and outside the token's scope.
 
 use crate::auth::access::{Access, rule};
 use crate::context::Config;
@@ -9,15 +9,15 @@ use cluster::{Command, PathId, Principal, Role, TokenTerms};
 use control::sum_of;
 use serde_json::{Value, json};
 
-/// Stands in everything that those of `/pay` may not see.
+/// Appears in everything that tokens scoped to `/pay` must not see.
 const CANARY: &str = "canary7f3a";
 
-/// The token of who has this role in this scope.
+/// Returns the token with this role and scope.
 fn token(role: Role, scope: &str) -> String {
     format!("{role} of {scope}")
 }
 
-/// Two teams, each with an app, and a token for each role in each scope.
+/// Sets up two teams with one app each, and a token for each role in each scope.
 async fn world() -> World {
     let world = World::new();
     for id in ["/pay/api", "/canary7f3a/api"] {
@@ -36,7 +36,7 @@ async fn world() -> World {
     world
 }
 
-/// A request that a route takes, about this app and its group.
+/// Builds a valid request for a route that targets this group or its app.
 fn request(world: &World, route: &Route, group: &str) -> (String, Value) {
     let state = world.fake.state();
     let app = format!("{group}/api");
@@ -86,7 +86,7 @@ fn request(world: &World, route: &Route, group: &str) -> (String, Value) {
     (format!("{} {path}{query}", route.method), body)
 }
 
-/// Asks for it; the status, and the answer where it has an end.
+/// Sends a request. Returns the status and, unless it is a stream, the body.
 async fn ask(world: &World, route: &Route, line: &str, token: &str, body: &Value) -> (u16, String) {
     let bearer = format!("Bearer {token}");
     let mut headers = vec![("content-type", "application/json")];
@@ -103,7 +103,7 @@ async fn ask(world: &World, route: &Route, line: &str, token: &str, body: &Value
 }
 
 #[tokio::test]
-async fn every_route_takes_whom_its_rule_says_and_shows_no_more_than_his_scope() {
+async fn every_route_enforces_role_and_scope() {
     for route in ROUTES {
         let world = world().await;
         let rule = rule(route.endpoint);
@@ -122,34 +122,34 @@ async fn every_route_takes_whom_its_rule_says_and_shows_no_more_than_his_scope()
                 Access::Of(needs) => role >= needs,
                 Access::OfAll(_) => false,
             };
-            // In his scope.
+            // Inside the scope.
             let world = self::world().await;
             let (line, body) = request(&world, route, "pay");
             let (status, text) = ask(&world, route, &line, &token(role, "/pay"), &body).await;
-            // That the agents of nodes let nobody in has another reason.
+            // A node that disallows exec also returns 403.
             let is_denied = status == 403 && !text.contains("may run no commands");
-            // What names no group is about all of them; and the token that is named is of another scope.
+            // Routes without a group apply to the root, and the revoked token has another scope.
             let is_of_groups = ["/v2/groups", "/v3/policies"].iter().any(|it| route.path.starts_with(it));
             let is_far = is_of_groups && !route.path.contains("{id}") && route.method != "GET"
                 || route.endpoint == Endpoint::TokenRevoke;
             assert!(
                 if may { !is_denied || is_far } else { is_denied },
-                "{line}: {role} of /pay is answered {status} {text}"
+                "{line}: {role} of /pay got {status} {text}"
             );
             assert!(!text.contains(CANARY), "{line}: {role} of /pay sees {text}");
 
-            // Outside of it: neither seen nor changed.
+            // Outside the scope, nothing is visible or changeable.
             let before = world.fake.state();
             let (line, body) = request(&world, route, CANARY);
             let (status, text) = ask(&world, route, &line, &token(role, "/pay"), &body).await;
-            // What he has said himself is no secret.
+            // Echoing the request's own path is not a leak.
             let said = text.replace(&format!("/{CANARY}/"), "").replace(&format!("/{CANARY}"), "").replace(CANARY, "");
             assert!(!said.contains("TEAM") || !text.contains(CANARY), "{line}: {role} of /pay sees {text}");
             assert!(status != 200 || !text.contains(CANARY), "{line}: {role} of /pay sees {text}");
             let (id, after) = (cluster::AppId::parse("/canary7f3a/api").unwrap(), world.fake.state());
-            assert_eq!(before.app(&id), after.app(&id), "{line}: {role} of /pay has changed it");
+            assert_eq!(before.app(&id), after.app(&id), "{line}: {role} of /pay changed an app outside its scope");
             let n_there = |it: &cluster::State| it.apps().filter(|it| it.id.as_str().contains(CANARY)).count();
-            assert_eq!(n_there(&before), n_there(&after), "{line}: {role} of /pay has made something there");
+            assert_eq!(n_there(&before), n_there(&after), "{line}: {role} of /pay created an app outside its scope");
         }
         for role in Role::ALL {
             let world = self::world().await;
@@ -160,17 +160,17 @@ async fn every_route_takes_whom_its_rule_says_and_shows_no_more_than_his_scope()
             let (line, body) = request(&world, route, "pay");
             let (status, text) = ask(&world, route, &line, &token(role, "/"), &body).await;
             let is_denied = status == 403 && !text.contains("may run no commands");
-            assert_eq!(is_denied, !may, "{line}: {role} of / is answered {status} {text}");
+            assert_eq!(is_denied, !may, "{line}: {role} of / got {status} {text}");
         }
     }
 }
 
 #[tokio::test]
-async fn tokens_are_made_told_once_listed_and_revoked() {
+async fn creates_lists_and_revokes_tokens() {
     let world = World::new();
     let who = world.ask("GET /v3/session", Value::Null).await.json();
     assert_eq!(who, json!({ "needsToken": false, "role": "admin" }));
-    // The first one is for who makes the others.
+    // The first token must be an admin token.
     let answer = world.ask("POST /v3/tokens", json!({ "name": "ci", "role": "deployer" })).await;
     assert_eq!((answer.status, answer.json()["code"].as_str()), (409, Some("E0117")));
     let root = world.ask("POST /v3/tokens", json!({ "name": "anna", "role": "admin" })).await;
@@ -189,7 +189,7 @@ async fn tokens_are_made_told_once_listed_and_revoked() {
     assert_eq!(names, ["anna", "ci"]);
     assert!(!list.text.contains(&secret));
 
-    // Who changes something is who has the token, whatever he says.
+    // The token's owner is recorded, not the `Ekiden-User` header.
     let bearer = format!("token={secret}");
     let as_ci = [("authorization", bearer.as_str()), ("content-type", "application/json"), ("ekiden-user", "anna")];
     let answer = world.send("POST /v2/apps", &as_ci, app("/pay/api", 1).to_string()).await;
@@ -218,7 +218,7 @@ async fn tokens_are_made_told_once_listed_and_revoked() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_open_ends_with_the_token_that_opened_it() {
+async fn revoking_token_closes_its_streams() {
     let world = world().await;
     for (path, role) in [("/v2/events", Role::Viewer), ("/v3/stream", Role::Deployer)] {
         let name = token(role, "/pay");
@@ -232,12 +232,12 @@ async fn what_is_open_ends_with_the_token_that_opened_it() {
             world.fake.apply(Principal::Leader, Command::RevokeToken { name: name.clone() }).unwrap();
         };
         let ((_, bytes), ()) = tokio::join!(open, revoked);
-        assert!(!bytes.is_empty(), "{path} was open until then");
+        assert!(!bytes.is_empty(), "{path} was open until the revocation");
     }
 }
 
 #[tokio::test]
-async fn a_browser_keeps_a_token_where_no_script_reaches_it() {
+async fn session_cookie_is_http_only_and_same_site() {
     let world = world().await;
     let secret = token(Role::Viewer, "/pay");
     let body = json!({ "token": secret }).to_string();
@@ -249,7 +249,7 @@ async fn a_browser_keeps_a_token_where_no_script_reaches_it() {
     let kept = cookie.split(';').next().unwrap();
     assert_eq!(world.send("GET /v2/apps", &[("cookie", kept)], "").await.status, 200);
 
-    // A page from elsewhere has the browser send the cookie in vain.
+    // A cross-origin request is rejected even with the cookie.
     let foreign = [("cookie", kept), ("origin", "http://evil.example"), ("content-type", "application/json")];
     assert_eq!(world.send("DELETE /v3/session", &foreign, "").await.status, 403);
     let wrong = world.send("POST /v3/session", &page, json!({ "token": "x" }).to_string()).await;
@@ -258,7 +258,7 @@ async fn a_browser_keeps_a_token_where_no_script_reaches_it() {
 }
 
 #[tokio::test]
-async fn where_strangers_reach_it_nothing_is_done_before_there_is_a_token() {
+async fn exposed_api_requires_token_before_first_one_exists() {
     let world = World::with(Fake::new(), Config { first_token: Some("/nowhere".into()), ..Config::default() });
     for (line, expect) in [("GET /ping", 200), ("GET /v3/session", 200), ("GET /v2/apps", 401), ("GET /metrics", 401)] {
         assert_eq!(world.ask(line, Value::Null).await.status, expect, "{line}");

@@ -1,4 +1,4 @@
-//! Who changed something, or was not let, is written down.
+//! The audit log.
 
 use crate::context::Config;
 use crate::testing::Fake;
@@ -8,7 +8,7 @@ use control::sum_of;
 use serde_json::{Value, json};
 
 #[tokio::test]
-async fn who_changed_something_or_was_not_let_is_told_to_admins() {
+async fn audit_log_records_changes_and_denials() {
     let dir = std::env::temp_dir().join(format!("ekiden-audited-{}", std::process::id()));
     let _ = std::fs::remove_dir_all(&dir);
     let world = World::with(Fake::new(), Config { archive: Some(dir.clone()), ..Config::default() });
@@ -45,7 +45,7 @@ async fn who_changed_something_or_was_not_let_is_told_to_admins() {
         entries.iter().map(print).collect::<Vec<_>>()
     };
     let all = ["ci POST /v2/apps 201", "ci DELETE /v3/tokens/root 403", "- GET /v2/apps 401", "ci GET /v3/audit 403"];
-    // The disk has it a moment later.
+    // Entries are written asynchronously.
     while told("").await.len() < all.len() {
         tokio::task::yield_now().await;
     }

@@ -1,4 +1,4 @@
-//! How deployments ended is known for longer than the cluster remembers them.
+//! The deployment archive.
 
 use crate::shared::metrics::HttpMetrics;
 use crate::testing::Fake;
@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use tokio_util::sync::CancellationToken;
 
 #[tokio::test]
-async fn what_the_cluster_has_forgotten_is_on_the_members_disk() {
+async fn serves_old_deployments_from_archive() {
     let dir = std::env::temp_dir().join(format!("ekiden-archive-{}", std::process::id()));
     let _ = std::fs::remove_dir_all(&dir);
     let config = Config { archive: Some(dir.clone()), ..Config::default() };
@@ -22,7 +22,7 @@ async fn what_the_cluster_has_forgotten_is_on_the_members_disk() {
     let mut known = BTreeSet::new();
     world.run(app("/a", 1)).await;
     world.run(app("/b", 1)).await;
-    // What its instances left behind may still come.
+    // Not archived yet: failure diagnostics may still arrive.
     api.write_down(&mut known).await;
     assert_eq!(known.len(), 0);
     fake.pass_ms(60_000);
@@ -32,7 +32,7 @@ async fn what_the_cluster_has_forgotten_is_on_the_members_disk() {
     let list = world.ask("GET /v3/deployments", Value::Null).await.json();
     let (first, second) = (&list["deployments"][0], &list["deployments"][1]);
 
-    // Another cluster of the same disk: its state has none of them.
+    // A new cluster with the same archive directory has none of them in its state.
     let empty = World::with(Fake::new(), config);
     let path = format!("GET /v3/deployments/{}", first["id"].as_str().unwrap());
     assert_eq!(empty.ask(&path, Value::Null).await.json(), *first);
