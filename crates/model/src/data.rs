@@ -1,5 +1,4 @@
-//! Data of apps: how they are taken, and with which an app's new volumes begin
-//! (`docs/decisions/0113-data-travel-by-a-store.md`).
+//! Data snapshots: how they are taken and how they initialize an app's new volumes.
 
 use super::{AppId, PathId, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -7,32 +6,32 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-/// The label that names the snapshot with which an app's new volumes begin: `/staging-db@latest`.
+/// The label that names the snapshot that initializes new volumes, such as `/staging-db@latest`.
 pub const DATA_LABEL: &str = "EKIDEN_DATA";
 
-/// The label with the command line that writes an app's data to its output, inside of its container.
+/// The label with the command that dumps an app's data to stdout. It runs in the container.
 pub const DUMP_LABEL: &str = "EKIDEN_DUMP";
 
-/// The label with the command line that reads from its input what [`DUMP_LABEL`] wrote.
+/// The label with the command that reads the output of [`DUMP_LABEL`] from stdin.
 pub const RESTORE_LABEL: &str = "EKIDEN_RESTORE";
 
-/// The start of the command line under which taking a snapshot is logged.
+/// The prefix of the command line that is logged when a snapshot is taken.
 pub const SNAPSHOT_COMMAND: &str = "ekiden data snapshot ";
 
-/// The newest of a name.
+/// Selects the newest snapshot of a name.
 const LATEST: &str = "latest";
 
-/// A snapshot of data, or the newest one of its name.
+/// A reference to a data snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotName {
-    /// Its name: what is in the same group as it, at any depth, may begin with it, as with secrets.
+    /// Its name. As with secrets, apps in the same group or below may use it.
     pub name: PathId,
-    /// When it was taken; the newest where nobody says it.
+    /// When it was taken. `None` selects the newest.
     #[serde(default)]
     pub taken: Option<Timestamp>,
 }
 
-/// A text names no snapshot.
+/// The error for a malformed snapshot name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "must be the name of a snapshot, such as /staging-db, /staging-db@latest or /staging-db@2026-12-24T13:05:00.000Z"
@@ -40,7 +39,7 @@ pub struct SnapshotName {
 pub struct NoSnapshotName;
 
 impl SnapshotName {
-    /// Whether the data may be given to this app.
+    /// Returns whether this app may use the snapshot.
     pub fn is_for(&self, app: &AppId) -> bool {
         self.name.parent().contains(app.as_str())
     }
@@ -66,38 +65,38 @@ impl fmt::Display for SnapshotName {
     }
 }
 
-/// Data that were taken at one moment; what is written down beside them.
+/// The metadata of a data snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DataSnapshot {
     /// Its name.
     pub name: PathId,
     /// When it was taken.
     pub taken: Timestamp,
-    /// Whose data they are.
+    /// The app that it was taken from.
     pub app: AppId,
-    /// The paths in the container of the volumes that they were in; none: a command wrote them.
+    /// The container paths of its volumes. Empty if a dump command produced it.
     pub volumes: Vec<String>,
-    /// How many there are, bytes.
+    /// The uncompressed size.
     pub bytes: u64,
-    /// How many are kept, bytes: they are compressed.
+    /// The compressed size.
     pub kept_bytes: u64,
 }
 
 impl DataSnapshot {
-    /// By what it is asked for.
+    /// Returns the exact reference to this snapshot.
     pub fn id(&self) -> SnapshotName {
         SnapshotName { name: self.name.clone(), taken: Some(self.taken) }
     }
 }
 
-/// Which of these labels say something that cannot be, and why. `keeps_data`: the app has a persistent volume.
+/// Returns the invalid data labels, each with its error. `keeps_data` is true if the app has a persistent volume.
 pub fn wrong_data_labels(labels: &BTreeMap<String, String>, keeps_data: bool) -> Vec<(&'static str, String)> {
     let mut wrong = Vec::new();
     if let Some(text) = labels.get(DATA_LABEL) {
         if let Err(why) = text.parse::<SnapshotName>() {
             wrong.push((DATA_LABEL, why.to_string()));
         } else if !keeps_data {
-            wrong.push((DATA_LABEL, "the app has no persistent volume that could begin with it".to_owned()));
+            wrong.push((DATA_LABEL, "the app has no persistent volume to load the snapshot into".to_owned()));
         }
     }
     let is_void = |name: &&&str| labels.get(**name).is_some_and(|it| it.trim().is_empty());
@@ -111,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_snapshot_is_named_by_a_path_and_a_time() {
+    fn parses_snapshot_names() {
         let at = "2026-12-24T13:05:00.000Z";
         for (text, printed) in [
             ("staging-db", "/staging-db@latest"),
@@ -126,14 +125,14 @@ mod tests {
     }
 
     #[test]
-    fn data_stay_in_the_group_of_their_name() {
+    fn snapshots_are_scoped_to_their_group() {
         let is_for = |name: &str, app: &str| name.parse::<SnapshotName>().unwrap().is_for(&AppId::parse(app).unwrap());
         assert!(is_for("/db", "/previews/pr-7/db") && is_for("/pay/db", "/pay/previews/db"));
         assert!(!is_for("/pay/db", "/previews/pr-7/db") && !is_for("/pay/db", "/payroll/db"));
     }
 
     #[test]
-    fn labels_that_cannot_be_are_told_together() {
+    fn reports_all_invalid_labels() {
         let labels = |all: &[(&str, &str)]| all.iter().map(|(a, b)| ((*a).to_owned(), (*b).to_owned())).collect();
         let wrong = |all: &[(&str, &str)], keeps| {
             wrong_data_labels(&labels(all), keeps).into_iter().map(|it| it.0).collect::<Vec<_>>()

@@ -1,50 +1,48 @@
-//! Deployments: changes on their way.
+//! Deployments: changes that are being rolled out.
 
 use super::{AppId, DeploymentId, Failure, GroupSpec, Instance, Moment, PathId, Pause, Provenance, Timestamp, Version};
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// A deployment that failed keeps how instances of so many of its apps failed: one that breaks more of them breaks them
-/// alike.
+/// Maximum number of apps whose failures a deployment stores. Further ones tend to fail the same way.
 pub const FAILURES_KEPT: usize = 5;
 
-/// A change of one or more apps, from its acceptance to its end. Kept after its end, for those who ask later.
+/// The rollout of a change to one or more apps. Retained after it ends.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Deployment {
-    /// Its name.
+    /// Its ID.
     pub id: DeploymentId,
-    /// The version that the apps move to; also when it was accepted.
+    /// The apps' new version, which is also the time it was accepted.
     pub version: Version,
-    /// What it changes, by app.
+    /// The changes by app.
     pub changes: OrdMap<AppId, Change>,
-    /// The groups that it makes, changes or removes, with what they were before; absent: there was none.
+    /// The groups that it changes, each with its previous definition, if any.
     pub groups: Vec<(PathId, Option<GroupSpec>)>,
-    /// The step that is under way: changes of later ones wait, those of earlier ones are done.
+    /// The current step.
     pub step: u32,
-    /// How many changes of this step are not done.
+    /// The number of unfinished changes in this step.
     pub open: u32,
-    /// When it last came closer to its end.
+    /// When it last made progress.
     pub progress_at: Moment,
-    /// Without progress for so long, and [`Deployment::live_ms`], it has failed, milliseconds; 0: it never has.
+    /// It fails after this many milliseconds, plus [`Deployment::live_ms`], without progress. 0 disables the deadline.
     pub deadline_ms: u64,
-    /// So long new instances have to live before they count, milliseconds: the longest that its apps ask for. Nobody
-    /// is late for as long as they do.
+    /// The longest minimum healthy time of its apps in milliseconds. It extends the deadline.
     #[serde(default)]
     pub live_ms: u64,
-    /// Whether it is rolled back when it has failed.
+    /// Whether to roll back on failure.
     pub rolls_back: bool,
-    /// How it ended; absent while it is under way.
+    /// How it ended, or `None` while it is active.
     pub outcome: Option<Outcome>,
     /// When it ended.
     pub ended_at: Option<Timestamp>,
-    /// Where it failed: how an instance of each app that it had not done failed last, [`FAILURES_KEPT`] at most.
+    /// If it failed, the last failure of each unfinished app, for up to [`FAILURES_KEPT`] apps.
     #[serde(default)]
     pub failures: OrdMap<AppId, Arc<Failure>>,
-    /// Who asked for it, and what it was made of.
+    /// The caller and the source of the change.
     #[serde(default)]
     pub provenance: Arc<Provenance>,
-    /// It does nothing until it is told to go on.
+    /// Set while it is paused.
     #[serde(default)]
     pub paused: Option<Pause>,
     /// Whether it restores earlier definitions.
@@ -58,77 +56,77 @@ pub struct Deployment {
     pub predecessors: Vec<DeploymentId>,
 }
 
-/// What a deployment does to one app.
+/// A deployment's change to one app.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
-    /// Its version before; absent where the deployment creates it.
+    /// The previous version, or `None` if the app is created.
     pub from: Option<Version>,
-    /// Its version after; absent where the deployment removes it.
+    /// The new version, or `None` if the app is removed.
     pub to: Option<Version>,
     /// Whether it is a pod.
     pub pod: bool,
     /// Whether running instances are replaced.
     pub replaces: bool,
-    /// Whether the app is a job that is run by it: its part is done when that run has succeeded.
+    /// Whether the deployment runs this job. The change is done when the run succeeds.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub runs: bool,
     /// Whether the new version is blocked until jobs of this deployment have succeeded.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub awaits_jobs: bool,
-    /// Whether another deployment began it, which this one took over from: it is finished, and not rolled back.
+    /// Whether it was inherited from a superseded deployment. Such a change is completed, but never rolled back.
     #[serde(default)]
     pub carried: bool,
-    /// What its instances were brought to before its turn came; absent: there were none, or it has not come.
+    /// The app's target version before its step began. `None` if it had none or the step has not begun.
     #[serde(default)]
     pub before: Option<Version>,
-    /// When its turn came; absent: it has not.
+    /// When its step began.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub began: Option<Moment>,
-    /// In which step it is made, from 1: removals first, then by how deep the app's dependencies go.
+    /// Its step, starting at 1. Removals come first, then apps by dependency depth.
     pub step: u32,
     /// Whether this part is done.
     pub settled: bool,
-    /// How close it has come: the best it was.
+    /// Its best progress so far.
     pub closeness: Closeness,
-    /// What its new instances took their time for; absent until it is done, and where there were none.
+    /// The phase timings, once it is done and if it started instances.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pace: Option<Pace>,
 }
 
-/// What a new instance of a deployment took its time for: of several the longest each. Milliseconds.
+/// How long a change's new instances spent in each phase, in milliseconds. Each is the maximum over the instances.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pace {
-    /// From the app's turn to the launch of the first instance.
+    /// From the start of the step to the first launch.
     pub place_ms: u64,
-    /// From a launch until the container ran: image and start.
+    /// From launch until the container ran, including the image pull.
     pub start_ms: u64,
-    /// From there until it was healthy and ready.
+    /// From then until it was healthy and ready.
     pub health_ms: u64,
 }
 
-/// How close a change is to its end.
+/// The progress of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Closeness {
-    /// So many wanted instances serve and are ready.
+    /// The number of desired instances that are healthy and ready.
     pub serving: u32,
-    /// So many others are still there.
+    /// The number of other instances that remain.
     pub left: u32,
 }
 
 impl Default for Closeness {
-    /// As far away as can be.
+    /// Returns the least possible progress.
     fn default() -> Self {
         Self { serving: 0, left: u32::MAX }
     }
 }
 
 impl Closeness {
-    /// Whether this is closer than `best` in one of the two.
+    /// Returns whether either count improves on `best`.
     pub const fn beats(self, best: Self) -> bool {
         self.serving > best.serving || self.left < best.left
     }
 
-    /// The best of both.
+    /// Returns the better value of each count.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         Self { serving: self.serving.max(other.serving), left: self.left.min(other.left) }
@@ -138,36 +136,36 @@ impl Closeness {
 /// How a deployment ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// Every change is as wanted.
+    /// All changes completed.
     Succeeded,
-    /// A later change of the same app, made with force, took over.
+    /// A later, forced change to the same app took over.
     Superseded {
-        /// The later one.
+        /// The later deployment.
         by: DeploymentId,
     },
     /// A user rolled it back.
     RolledBack {
-        /// The deployment that does so.
+        /// The rollback deployment.
         by: DeploymentId,
     },
-    /// A user cancelled it; what it had done by then stays.
+    /// A user cancelled it without rolling back.
     Cancelled,
     /// It made no progress for too long.
     Failed {
-        /// What it waited for, for people.
+        /// The error message.
         reason: String,
-        /// The deployment that rolls it back; absent: what it had done by then stays.
+        /// The rollback deployment, if any.
         rolled_back_by: Option<DeploymentId>,
     },
 }
 
 impl Deployment {
-    /// Whether it is still under way.
+    /// Returns whether it is still in progress.
     pub const fn is_active(&self) -> bool {
         self.outcome.is_none()
     }
 
-    /// Whether it has failed, and knows nothing yet of what this instance's app left behind.
+    /// Returns whether it failed and still needs this instance's diagnostics.
     pub fn lacks_evidence_of(&self, instance: &Instance) -> bool {
         let is_its = |it: &Change| !it.settled && it.to == Some(instance.version);
         let kept = self.failures.get(&instance.app);
@@ -179,18 +177,17 @@ impl Deployment {
             }
     }
 
-    /// Whether it has come to an app: each has a step, and those before it are done first.
+    /// Returns whether the app belongs to the current step.
     pub fn is_turn_of(&self, app: &AppId) -> bool {
         self.changes.get(app).is_some_and(|it| it.step == self.step)
     }
 
-    /// How many steps it has.
+    /// Returns the number of steps.
     pub fn n_steps(&self) -> u32 {
         self.changes.values().map(|it| it.step).max().unwrap_or(0)
     }
 
-    /// When it has failed if nothing comes closer till then; absent: never. What is deleted stays deleted: a
-    /// deployment that is busy with that waits as long as it takes; and so does one that is paused.
+    /// Returns the progress deadline. There is none while it is paused or removing apps, since removals are not undone.
     ///
     /// For a deployment that only observes, this is when it succeeds.
     pub fn due(&self) -> Option<Moment> {

@@ -1,64 +1,64 @@
-//! What is left of an instance that ended: enough for people to see why.
+//! Failure diagnostics of exited instances.
 
 use super::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// What an instance left behind when it ended, as far as the cluster keeps it. Its agent keeps more, on the node.
+/// The diagnostics that the cluster stores for an exited instance. The agent keeps more on the node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Evidence {
-    /// The container of a pod that ended first; empty for an app.
+    /// The first container of a pod to exit. Empty for an app.
     #[serde(default)]
     pub container: String,
     /// The exit code.
     #[serde(default)]
     pub exit_code: Option<i64>,
-    /// The kernel ended it for want of memory.
+    /// The kernel's OOM killer ended it.
     #[serde(default)]
     pub out_of_memory: bool,
-    /// Docker's own remark; mostly empty.
+    /// Docker's error message, usually empty.
     #[serde(default)]
     pub error: String,
-    /// What a health check that failed was answered last.
+    /// The last response to a failing health check.
     #[serde(default)]
     pub health: Option<HealthAnswer>,
-    /// The last lines that it wrote, oldest first.
+    /// Its last log lines, oldest first.
     #[serde(default)]
     pub lines: Vec<LogLine>,
-    /// So many lines before these are kept on the node.
+    /// The number of earlier lines stored on the node.
     #[serde(default)]
     pub more_lines: u32,
-    /// Why there are no lines although there may have been some; for people.
+    /// Why log lines are unavailable.
     #[serde(default)]
     pub missing: String,
 }
 
-/// What a health check was answered that failed.
+/// The result of a failed health check.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealthAnswer {
-    /// When.
+    /// When the check failed.
     pub at: Timestamp,
-    /// The HTTP status, where there was one.
+    /// The HTTP status, if any.
     #[serde(default)]
     pub status: Option<u16>,
-    /// Why it counts as a failure, for people.
+    /// Why it counts as a failure.
     pub cause: String,
-    /// How the answer's body begins.
+    /// The start of the response body.
     #[serde(default)]
     pub body: String,
 }
 
-/// A line that a container wrote.
+/// A log line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogLine {
     /// When Docker read it: RFC 3339, UTC.
     pub at: String,
-    /// Where it wrote it.
+    /// The stream it was written to.
     pub stream: Stream,
-    /// The line, without its end.
+    /// The line without its terminator.
     pub text: String,
 }
 
-/// Where a container wrote a line.
+/// A container's output stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Stream {
     /// Its standard output, or its terminal.
@@ -68,7 +68,7 @@ pub enum Stream {
 }
 
 impl Stream {
-    /// Its name, for people and files.
+    /// Returns `stdout` or `stderr`.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Stdout => "stdout",
@@ -78,7 +78,7 @@ impl Stream {
 }
 
 impl Evidence {
-    /// The signal that ended it, by its exit code as shells and Docker have it.
+    /// Returns the signal that ended it, based on the exit code.
     pub const fn signal(&self) -> Option<&'static str> {
         match self.exit_code {
             Some(code) => signal(code),
@@ -87,7 +87,7 @@ impl Evidence {
     }
 }
 
-/// A shell's way to say in an exit code that a signal ended the process.
+/// Returns the signal that an exit code stands for by shell convention.
 pub const fn signal(code: i64) -> Option<&'static str> {
     Some(match code {
         129 => "HUP",

@@ -1,19 +1,19 @@
-//! What a cluster that was restored does not know.
+//! History lost when a cluster is restored from a backup.
 
 use super::InstanceId;
 use serde::{Deserialize, Serialize};
 
-/// Entries of the log that a backup did not have, because they came later. What they made may be there still.
+/// A range of log entries written after the backup. Containers that they launched may still be running.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
-    /// The last entry that the backup had.
+    /// The last entry in the backup.
     pub after: u64,
-    /// The first one of the cluster that was restored from it.
+    /// The first entry of the restored cluster.
     pub until: u64,
 }
 
 impl Gap {
-    /// Whether an instance was launched by one of them.
+    /// Returns whether an instance was launched in this gap.
     pub const fn has(self, instance: InstanceId) -> bool {
         let entry = instance.index();
         self.after < entry && entry < self.until

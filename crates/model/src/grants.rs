@@ -1,44 +1,42 @@
-//! What an operator lets apps have of a node beside what is harmless.
+//! Privileged Docker options that an operator can allow on a node.
 
 use super::{Network, RunSpec};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
 
-/// Docker's options that reach beyond the container, or past what Ekiden sets itself: an app has them only on nodes
-/// whose operator allows them. Names as in `docker run --help`, with what their values mean.
+/// Docker options that reach outside the container or override Ekiden's settings, with descriptions. Apps may use them
+/// only on nodes that allow them. Names match `docker run --help`.
 pub const BY_GRANT: &[(&str, &str)] = &[
-    ("cap-add", "a capability, such as NET_ADMIN; may be repeated"),
-    ("device", "a device of the node, /dev/x[:/dev/y[:rwm]]; may be repeated"),
-    ("env", "an environment variable, NAME=value; wins over 'env'; may be repeated"),
-    ("log-driver", "where the container's log goes, such as json-file, journald or none"),
-    ("log-opt", "an option of the log driver, key=value; may be repeated"),
+    ("cap-add", "capability to add, such as NET_ADMIN; may be repeated"),
+    ("device", "host device, /dev/x[:/dev/y[:rwm]]; may be repeated"),
+    ("env", "environment variable, NAME=value; overrides 'env'; may be repeated"),
+    ("log-driver", "logging driver, such as json-file, journald or none"),
+    ("log-opt", "logging driver option, key=value; may be repeated"),
     (
         "name",
-        "what Docker calls the container; a node has one instance of such an app at a time, and needs to have no other \
-         container of that name",
+        "the container's name; limits the app to one instance per node, and no other container there may use the name",
     ),
-    ("pid", "host: the processes of the node"),
-    ("privileged", "true: all that root may on the node; said by 'docker.privileged'"),
-    ("publish", "a port that is not in the books, [address:]number:number[/protocol]; may be repeated"),
+    ("pid", "host: shares the node's PID namespace"),
+    ("privileged", "true: full root access to the node; set by 'docker.privileged'"),
+    ("publish", "port that the scheduler does not track, [address:]number:number[/protocol]; may be repeated"),
     ("security-opt", "such as seccomp=unconfined or apparmor=profile; may be repeated"),
 ];
 
-/// What an operator allows on a node (`parameters_allowed` in `agent.toml`): names of Docker's options, as `cap-add`, or
-/// an option with the one value that is allowed, as `cap-add=NET_ADMIN`.
+/// The options allowed on a node (`parameters_allowed` in `agent.toml`). Each is a name such as `cap-add`, or a name
+/// with one allowed value such as `cap-add=NET_ADMIN`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Grants(pub BTreeSet<String>);
 
 impl Default for Grants {
-    /// The host network, which Marathon's apps are on unless they say otherwise, and what becomes of a log: nothing of
-    /// the node is in danger by that.
+    /// Allows the host network, which is Marathon's default, and the logging options. These do not endanger the node.
     fn default() -> Self {
         Self(["log-driver", "log-opt", "network=host"].map(str::to_owned).into())
     }
 }
 
-/// An option with its value that an app has only where it is allowed.
+/// An option and value that require a grant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ask {
     option: String,
@@ -50,7 +48,7 @@ impl Ask {
         Self { option: option.to_owned(), with_value: format!("{option}={value}") }
     }
 
-    /// Whether this is what is asked for.
+    /// Returns whether this is the given option and value.
     pub fn is(&self, option: &str, value: &str) -> bool {
         *self == Self::new(option, value)
     }
@@ -63,27 +61,27 @@ impl fmt::Display for Ask {
 }
 
 impl Grants {
-    /// Users may run commands inside of containers. No option of Docker's: the operator says it by a key of its own.
+    /// The grant for running commands in containers. It is not a Docker option and has its own config key.
     const EXEC: &str = "exec";
 
-    /// The same, and users may run commands inside of containers.
+    /// Adds the grant for running commands in containers.
     #[must_use]
     pub fn with_exec(mut self) -> Self {
         self.0.insert(Self::EXEC.to_owned());
         self
     }
 
-    /// Whether users may run commands inside of containers.
+    /// Returns whether users may run commands in containers.
     pub fn allow_exec(&self) -> bool {
         self.0.contains(Self::EXEC)
     }
 
-    /// Whether this is allowed.
+    /// Returns whether the option is allowed.
     pub fn cover(&self, ask: &Ask) -> bool {
         self.0.contains(&ask.option) || self.0.contains(&ask.with_value)
     }
 
-    /// Whether an entry can ever allow anything: it names an option of [`BY_GRANT`], or the host network.
+    /// Returns whether an entry names an option in [`BY_GRANT`] or the host network.
     pub fn is_known(entry: &str) -> bool {
         let option = entry.split_once('=').map_or(entry, |(option, _)| option);
         matches!(entry, "network" | "network=host") || BY_GRANT.iter().any(|(name, _)| *name == option)
@@ -91,12 +89,12 @@ impl Grants {
 }
 
 impl RunSpec {
-    /// What Docker shall call the container, where that is not the instance's id.
+    /// Returns the custom container name, if any.
     pub fn container_name(&self) -> Option<&str> {
         self.parameters.iter().rev().find(|it| it.0 == "name").map(|it| it.1.as_str())
     }
 
-    /// What of this needs to be allowed by the node's operator.
+    /// Returns the options that require a grant.
     pub fn asks(&self) -> impl Iterator<Item = Ask> {
         let by_grant = |it: &&(String, String)| {
             BY_GRANT.iter().any(|(name, _)| *name == it.0) && !(it.0 == "privileged" && it.1 == "false")
@@ -111,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_entry_allows_an_option_or_one_value_of_it() {
+    fn grant_allows_option_or_single_value() {
         let grants = |entries: &[&str]| Grants(entries.iter().map(|it| (*it).to_owned()).collect());
         let ask = Ask::new("cap-add", "NET_ADMIN");
         for (entries, expect) in [

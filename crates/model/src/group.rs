@@ -1,57 +1,57 @@
-//! Groups: the folders of the tree of apps.
+//! Groups, which organize apps in a tree.
 
 use super::{AppSpec, AppVersion, PathId, Version};
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// A group that somebody made: one that is only the path of an app has no record of its own.
+/// An explicitly created group. Groups implied by app paths have no record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
     /// Its path.
     pub id: PathId,
-    /// What it was from which version on; absent: it was removed. The last one is what it is.
+    /// Its definition by version, with `None` for a removal. The last is current.
     pub versions: OrdMap<Version, Option<GroupSpec>>,
 }
 
-/// What a group says of itself.
+/// A group's definition.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupSpec {
-    /// Apps, or groups of them, that a deployment brings to their new version before the apps of this group.
+    /// Apps or groups that a deployment updates before this group's apps.
     pub dependencies: Vec<PathId>,
 }
 
 impl Group {
-    /// What it is; absent once it was removed.
+    /// Returns the current definition, or `None` if it was removed.
     pub fn current(&self) -> Option<&GroupSpec> {
         self.versions.get_max().and_then(|(_, it)| it.as_ref())
     }
 
-    /// What it was at a version of the tree.
+    /// Returns the definition at a tree version.
     pub fn at(&self, version: Version) -> Option<&GroupSpec> {
         self.versions.get_prev(&version).and_then(|(_, it)| it.as_ref())
     }
 }
 
-/// A deleted app: kept as long as there is a version of the tree in which it was.
+/// A deleted app, retained while a tree version contains it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Grave {
-    /// The version of the tree from which on it was not there.
+    /// The tree version that removed it.
     pub removed: Version,
     /// Its definitions.
     pub versions: OrdMap<Version, Arc<AppVersion>>,
 }
 
-/// What a user asks for: a group's new content. What is absent stays as it is; what is given replaces all of its
-/// kind, so that an app or a group that is not listed goes.
+/// A requested change to a group. Omitted fields stay unchanged. A given list is complete, so unlisted apps or groups
+/// are removed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupUpdate {
-    /// Which group.
+    /// The group.
     pub id: PathId,
-    /// Its own apps.
+    /// Its direct apps.
     pub apps: Option<Vec<AppSpec>>,
-    /// Its own groups.
+    /// Its direct subgroups.
     pub groups: Option<Vec<GroupUpdate>>,
-    /// What it depends on.
+    /// Its dependencies.
     pub dependencies: Option<Vec<PathId>>,
 }

@@ -1,4 +1,4 @@
-//! Health checks and what they say.
+//! Health and readiness checks and their results.
 
 use super::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -6,93 +6,92 @@ use serde::{Deserialize, Serialize};
 /// One check that the agent runs against each instance of an app (`docs/marathon.md`, Health checks).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct HealthCheck {
-    /// How the instance is asked.
+    /// The kind of probe.
     pub kind: HealthKind,
-    /// The container of a pod that is asked; empty for an app.
+    /// The pod container to probe. Empty for an app.
     pub container: String,
-    /// Whether the user named the check by Marathon's `MESOS_` form; kept to print it back.
+    /// Whether the user chose Marathon's `MESOS_` form. Stored to echo it back.
     pub mesos: bool,
-    /// Failures younger than this since the start do not count, until the first success.
+    /// Failures within this time after the start are ignored until the first success.
     pub grace_ms: u64,
-    /// From one probe to the next.
+    /// The interval between probes.
     pub interval_ms: u64,
-    /// A probe that takes longer has failed.
+    /// The timeout of each probe.
     pub timeout_ms: u64,
-    /// So many failures in a row end the instance; 0: never.
+    /// Consecutive failures after which the instance is killed. 0 means never.
     pub max_failures: u32,
-    /// From the start of the container to the first probe; Marathon uses it for its `MESOS_` forms.
+    /// The delay before the first probe. Marathon uses it for its `MESOS_` forms.
     pub delay_ms: u64,
-    /// The instance is asked by its IPv6 address.
+    /// Probe the instance's IPv6 address.
     pub ipv6: bool,
 }
 
-/// Asks a new instance whether it is ready to take the place of an old one (`docs/marathon.md`, Readiness checks).
-/// Asked from the moment it runs until it is; once ready, always ready.
+/// Checks whether a new instance may replace an old one (`docs/marathon.md`, Readiness checks). It runs until the first
+/// success, after which the instance stays ready.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadinessCheck {
     /// Its name.
     pub name: String,
-    /// By TLS; certificates are not verified.
+    /// Use TLS, without certificate verification.
     pub tls: bool,
     /// Path and query, with its leading slash.
     pub path: String,
-    /// The name of the app's port that is asked.
+    /// The name of the port to probe.
     pub port_name: String,
-    /// From one probe to the next.
+    /// The interval between probes.
     pub interval_ms: u64,
-    /// A probe that takes longer has no answer.
+    /// The timeout of each probe.
     pub timeout_ms: u64,
-    /// The answers that mean ready.
+    /// The status codes that mean ready.
     pub codes: Vec<u16>,
-    /// Whether the last answer is kept to be shown.
+    /// Whether to keep the last response for display.
     pub keep_response: bool,
 }
 
-/// What a readiness check has said so far.
+/// The result of a readiness check.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Readiness {
-    /// The instance is ready: it said so once, or is not asked.
+    /// The check has succeeded, or there is none.
     pub ready: bool,
-    /// Its last answer, where it is to be kept.
+    /// The last response, if it is kept.
     pub response: Option<Box<ReadinessResponse>>,
 }
 
-/// An instance's answer to a readiness check.
+/// The response to a readiness check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadinessResponse {
     /// HTTP status.
     pub status: u16,
-    /// Content type, empty where none was named.
+    /// The content type, or empty.
     pub content_type: String,
-    /// The body's first 1 000 bytes.
+    /// The first 1,000 bytes of the body.
     pub body: String,
 }
 
 impl HealthCheck {
-    /// What it asks, where, and how long an answer may take: what an instance that passed it may yet fail. Not how
-    /// often it asks, nor after how many failures it gives up.
+    /// Returns the parts that determine whether a probe passes, excluding the interval and failure threshold.
     pub fn question(&self) -> (&HealthKind, &str, bool, u64) {
         (&self.kind, &self.container, self.ipv6, self.timeout_ms)
     }
 }
 
-/// How a health check asks.
+/// The kind of a health check.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum HealthKind {
     /// `GET path`; 200–399 is a success, redirects are not followed.
     Http {
         /// Path and query, with its leading slash.
         path: String,
-        /// Which port.
+        /// The port.
         port: CheckPort,
-        /// By TLS; certificates are not verified.
+        /// Use TLS, without certificate verification.
         tls: bool,
-        /// Answers 100–199 give no result at all.
+        /// Ignore 1xx responses.
         ignore_1xx: bool,
     },
     /// A TCP connection that opens is a success.
     Tcp {
-        /// Which port.
+        /// The port.
         port: CheckPort,
     },
     /// `/bin/sh -c value` inside the container; exit code 0 is a success.
@@ -111,10 +110,10 @@ pub enum CheckPort {
     Number(u16),
 }
 
-/// What all health checks of an instance say together.
+/// The combined result of an instance's health checks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Health {
-    /// At least one check has not answered yet, or there is none. Unknown is not unhealthy.
+    /// At least one check has no result yet, or there are no checks. This is not a failure.
     #[default]
     Unknown,
     /// Every check's last result is a success.
@@ -130,17 +129,17 @@ pub enum Health {
 pub struct CheckResult {
     /// Whether the last success is newer than the last failure.
     pub alive: bool,
-    /// Failures in a row.
+    /// Consecutive failures.
     pub consecutive_failures: u32,
-    /// It failed, and not yet often enough to take out of discovery who was healthy before.
+    /// It is failing, but below the threshold for deregistering a previously healthy instance.
     #[serde(default)]
     pub forgiven: bool,
     /// First success.
     pub first_success: Option<Timestamp>,
-    /// The success that last changed something; the agent does not report each one.
+    /// The last success that changed the result. The agent does not report every success.
     pub last_success: Option<Timestamp>,
     /// Last failure.
     pub last_failure: Option<Timestamp>,
-    /// Why the last failure was one.
+    /// The cause of the last failure.
     pub last_failure_cause: Option<String>,
 }

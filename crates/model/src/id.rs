@@ -1,4 +1,4 @@
-//! Names of things. One type per kind of thing, so that none can be taken for another.
+//! Identifiers, with a distinct type for each kind.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
@@ -6,13 +6,13 @@ use std::num::NonZeroU128;
 use std::str::FromStr;
 use std::sync::Arc;
 
-/// An app's absolute path, such as `/pay/api`: what users type.
+/// An app's absolute path, such as `/pay/api`.
 ///
-/// Segments follow Marathon's pattern: lower-case letters, digits, `-` inside, `.` between such parts.
+/// Segments follow Marathon's pattern: lowercase letters, digits and inner hyphens, in parts separated by dots.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AppId(Arc<str>);
 
-/// Why a text is not an app id.
+/// Why an app ID is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum IdError {
     /// There is no segment.
@@ -23,10 +23,10 @@ pub enum IdError {
         "must fully match regular expression '^(([a-z0-9]|[a-z0-9][a-z0-9\\-]*[a-z0-9])\\.)*([a-z0-9]|[a-z0-9][a-z0-9\\-]*[a-z0-9])|(\\.|\\.\\.)$' in every segment"
     )]
     Pattern,
-    /// A segment has more than 63 characters, or all have more than 253.
-    #[error("is too long: at most 63 characters a segment and 253 in all")]
+    /// A segment exceeds 63 characters, or the path exceeds 253.
+    #[error("is too long: at most 63 characters per segment and 253 in total")]
     Length,
-    /// The last segment is one that the API uses itself.
+    /// The last segment is reserved by the API.
     #[error("must not end in 'restart', 'tasks' or 'versions': these name sub-resources of the API")]
     Reserved,
     /// More than 16 segments.
@@ -35,12 +35,12 @@ pub enum IdError {
 }
 
 impl AppId {
-    /// Reads an id as users write it: `pay/api` and `/pay/api` are the same, `.` and `..` are resolved from the root.
+    /// Parses an ID relative to the root, resolving `.` and `..`.
     pub fn parse(text: &str) -> Result<Self, IdError> {
         Self::parse_in(&PathId::root(), text)
     }
 
-    /// Reads an id as users write it inside a group: one without a leading slash is resolved from there.
+    /// Parses an ID, resolving a relative one against `group`.
     pub fn parse_in(group: &PathId, text: &str) -> Result<Self, IdError> {
         let path = PathId::parse_in(group, text)?;
         if path.is_root() {
@@ -67,7 +67,7 @@ impl AppId {
         self.0[1..].split('/')
     }
 
-    /// The group it is in.
+    /// Returns the enclosing group.
     pub fn group(&self) -> PathId {
         PathId::from(self).parent()
     }
@@ -83,12 +83,12 @@ impl PathId {
         Self("/".into())
     }
 
-    /// Reads a path as users write it; from the root where it has no leading slash.
+    /// Parses a path relative to the root.
     pub fn parse(text: &str) -> Result<Self, IdError> {
         Self::parse_in(&Self::root(), text)
     }
 
-    /// Reads a path as users write it inside a group: one without a leading slash is resolved from there.
+    /// Parses a path, resolving a relative one against `group`.
     pub fn parse_in(group: &Self, text: &str) -> Result<Self, IdError> {
         let mut segments: Vec<&str> = if text.starts_with('/') { Vec::new() } else { group.segments().collect() };
         for segment in text.split('/').filter(|it| !it.is_empty()) {
@@ -127,7 +127,7 @@ impl PathId {
         self.0.split('/').filter(|it| !it.is_empty())
     }
 
-    /// The group it is in; the root's is the root.
+    /// Returns the enclosing group. The root is its own parent.
     #[must_use]
     pub fn parent(&self) -> Self {
         match self.0.rfind('/') {
@@ -136,7 +136,7 @@ impl PathId {
         }
     }
 
-    /// The groups around it, from its parent to the root.
+    /// Returns the enclosing groups, from the parent to the root.
     pub fn ancestors(&self) -> impl Iterator<Item = Self> + use<> {
         let mut next = (!self.is_root()).then(|| self.parent());
         std::iter::from_fn(move || {
@@ -146,7 +146,7 @@ impl PathId {
         })
     }
 
-    /// Whether a path lies inside this one, at any depth; not this path itself.
+    /// Returns whether `inner` is strictly under this path.
     pub fn contains(&self, inner: &str) -> bool {
         if self.is_root() {
             return inner.len() > 1;
@@ -154,17 +154,17 @@ impl PathId {
         inner.strip_prefix(&*self.0).is_some_and(|it| it.starts_with('/'))
     }
 
-    /// The least app id that lies inside it could have; itself no valid one.
+    /// Returns a lower bound for the app IDs under this path. It is not a valid ID itself.
     pub fn first_inside(&self) -> AppId {
         if self.is_root() { AppId("/".into()) } else { AppId(format!("{self}/").into()) }
     }
 
-    /// What has this name inside of it.
+    /// Returns the child path with this name.
     pub fn child(&self, name: &str) -> Self {
         Self(format!("{}{name}", self.first_inside()).into())
     }
 
-    /// The app of this path.
+    /// Converts the path to an app ID.
     pub fn as_app(&self) -> AppId {
         AppId(Arc::clone(&self.0))
     }
@@ -188,12 +188,12 @@ fn in_node_name(it: u8) -> bool {
     it.is_ascii_alphanumeric() || matches!(it, b'-' | b'.' | b'_')
 }
 
-/// A node's name: unique in the cluster, by default the machine's host name.
+/// A node's name, unique in the cluster. Defaults to the host name.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(Arc<str>);
 
 impl NodeId {
-    /// Takes a name as it is; [`NodeId::is_valid`] says whether an agent may use it.
+    /// Creates a name without validating it. See [`NodeId::is_valid`].
     pub fn new(name: &str) -> Self {
         Self(name.into())
     }
@@ -209,7 +209,7 @@ impl NodeId {
     }
 }
 
-/// Whether a text is a path as [`PathId::parse`] returns it, the root among them.
+/// Returns whether `text` is a normalized path, including the root.
 fn is_path(text: &str) -> bool {
     let Some(inside) = text.strip_prefix('/') else { return false };
     let fine = |it: &str| it.len() <= 63 && is_segment(it);
@@ -235,24 +235,24 @@ macro_rules! text_id {
         }
         impl<'de> Deserialize<'de> for $name {
             fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-                // What is read may come from anywhere, and whoever has an id relies on its form.
+                // The input is untrusted, and users of an ID rely on its format.
                 let text = String::deserialize(deserializer)?;
                 if !$is_one(&text) {
-                    return Err(serde::de::Error::custom(concat!("not the ", $what)));
+                    return Err(serde::de::Error::custom(concat!("invalid ", $what)));
                 }
                 Ok(Self(text.into()))
             }
         }
     };
 }
-text_id!(AppId, "id of an app", |it: &str| it != "/" && is_path(it));
-text_id!(PathId, "path of an app or a group", is_path);
-// A node that lost its name to another is kept under a longer one than an agent may choose.
-text_id!(NodeId, "name of a node", |it: &str| it.len() <= 512 && it.bytes().all(in_node_name));
+text_id!(AppId, "app ID", |it: &str| it != "/" && is_path(it));
+text_id!(PathId, "app or group path", is_path);
+// A displaced node's name can be longer than an agent may choose.
+text_id!(NodeId, "node name", |it: &str| it.len() <= 512 && it.bytes().all(in_node_name));
 
-/// Names a cluster for its whole life; 48 random bits, drawn once by the first leader.
+/// A cluster's permanent ID: 48 random bits chosen by the first leader.
 ///
-/// It is a part of every instance's id, so that the containers of two clusters on one Docker engine never meet.
+/// It is part of every instance ID, so containers of different clusters on one Docker daemon never collide.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct ClusterId(pub u64);
@@ -281,14 +281,14 @@ macro_rules! uuid_id {
     ($(#[$doc:meta])* $name:ident) => {
         $(#[$doc])*
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        // Never 0, so that none takes no more room than one.
+        // Non-zero, so that `Option` adds no size.
         pub struct $name(NonZeroU128);
 
         impl $name {
-            /// None comes before it.
+            /// The smallest ID.
             pub const FIRST: Self = Self(NonZeroU128::MIN);
 
-            /// The id of the `ordinal`-th such thing made by the log entry at `index`.
+            /// Returns the `ordinal`th ID created by the log entry at `index`.
             pub const fn derive(cluster: ClusterId, index: u64, ordinal: u32) -> Self {
                 match NonZeroU128::new(derived_uuid(cluster, index, ordinal)) {
                     Some(it) => Self(it),
@@ -296,25 +296,25 @@ macro_rules! uuid_id {
                 }
             }
 
-            /// The entry of the log that made it.
+            /// Returns the index of the log entry that created it.
             pub const fn index(self) -> u64 {
                 let (high, low) = ((self.0.get() >> 64) as u64, (self.0.get() >> 26) as u64);
                 (high & ((1 << 12) - 1)) << 36 | low & ((1 << 36) - 1)
             }
 
-            /// The cluster that made it.
+            /// Returns the cluster that created it.
             pub const fn cluster(self) -> ClusterId {
                 ClusterId((self.0.get() >> 80) as u64)
             }
 
-            /// The id whose binary form is these halves; none if it names nothing.
+            /// Builds an ID from its binary halves. Returns `None` for zero.
             pub(crate) fn from_halves(high: u64, low: u64) -> Option<Self> {
                 NonZeroU128::new((u128::from(high) << 64) | u128::from(low)).map(Self)
             }
         }
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                // By hand: ids are printed in every answer, and the formatting of large numbers is slow.
+                // Formatted manually, because IDs appear in every response and formatting a `u128` is slow.
                 let id = self.0.get();
                 let mut text = [b'-'; 36];
                 let places = (0..36).filter(|it| !matches!(it, 8 | 13 | 18 | 23));
@@ -357,19 +357,19 @@ macro_rules! uuid_id {
     };
 }
 uuid_id!(
-    /// Names one instance, for ever: also the name of its container. Sorts by age within a cluster.
+    /// An instance's unique ID, also used as its container name. Sorts by age within a cluster.
     InstanceId
 );
 uuid_id!(
-    /// Names one deployment, for ever. Sorts by age within a cluster.
+    /// A deployment's unique ID. Sorts by age within a cluster.
     DeploymentId
 );
 uuid_id!(
-    /// Names one lock, for ever. Sorts by age within a cluster.
+    /// A lock's unique ID. Sorts by age within a cluster.
     LockId
 );
 
-/// A text that is not a UUID in its hyphenated lower-case form.
+/// The error for text that is not a hyphenated UUID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("is not a UUID of the form xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx")]
 pub struct NotAUuid;
@@ -397,7 +397,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn app_ids_are_read_as_users_write_them() {
+    fn parses_app_ids() {
         for (text, expect) in [
             ("/pay/api", Ok("/pay/api")),
             ("pay/api", Ok("/pay/api")),

@@ -1,9 +1,9 @@
-//! What images are called.
+//! Image references.
 
-/// The registry of images that name none.
+/// The default registry.
 pub const DOCKER_HUB: &str = "docker.io";
 
-/// The registry that an image reference names: [`DOCKER_HUB`] where it names none (`distribution/reference`).
+/// Returns an image reference's registry, or [`DOCKER_HUB`] if it has none (`distribution/reference`).
 pub fn registry_of(image: &str) -> &str {
     match image.split_once('/') {
         Some((first, _)) if first.contains(['.', ':']) || first == "localhost" => first,
@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_image_names_its_registry() {
+    fn extracts_registry_from_image() {
         for (image, expect) in [
             ("busybox", "docker.io"),
             ("library/busybox:1", "docker.io"),

@@ -43,7 +43,7 @@ pub enum ImportOutcome {
     Cancelled,
 }
 
-/// The data that `ekiden data reset` returns to after an import.
+/// The data that `ekiden data reset` restores after an import.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Baseline {
     /// The imported snapshot. `None` if the app was cleared.

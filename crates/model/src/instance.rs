@@ -1,77 +1,77 @@
-//! Instances: one container each.
+//! Instances of apps and pods.
 
 use super::{AppId, CheckResult, Health, InstanceId, Moment, NodeId, Readiness, Resources, Timestamp, Version};
 use serde::{Deserialize, Serialize};
 
 /// One placed copy of an app.
 ///
-/// Two fields, two writers: [`Instance::goal`] is written only by commands of the control plane,
-/// [`Instance::condition`] only by reports of the node's agent, and neither ever goes back.
+/// Only control plane commands write [`Instance::goal`], and only agent reports write [`Instance::condition`]. Neither
+/// ever moves backward.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Instance {
-    /// Its name, and its container's.
+    /// Its ID, which is also its container's name.
     pub id: InstanceId,
     /// The app it belongs to.
     pub app: AppId,
-    /// The app's version it was launched for.
+    /// The app version that it was launched with.
     pub version: Version,
     /// The [`super::AppVersion::run`] it was launched with.
     pub run: Version,
     /// The node it was placed on.
     pub node: NodeId,
-    /// What it holds of its node until it is confirmed removed.
+    /// The resources allocated to it until its removal is confirmed.
     pub resources: Resources,
-    /// The host ports it holds, one for each of the app's ports that wants one, in their order.
+    /// Its host ports, in the order of the app's ports that need one.
     pub ports: Vec<u16>,
-    /// What the cluster wants of it.
+    /// Its desired state.
     pub goal: Goal,
-    /// Somebody asked for its end once more: its grace period is cut short.
+    /// A repeated stop request has shortened its grace period.
     #[serde(default)]
     pub hurried: bool,
-    /// Somebody has told it to move: another one is to take its place on a node that is better for it, if there is one.
+    /// It is marked to move to a better node, if there is one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub moves: bool,
-    /// What its agent last said of it.
+    /// Its last reported state.
     pub condition: Condition,
-    /// What its health checks say together.
+    /// The combined result of its health checks.
     pub health: Health,
     /// Each health check's results, in the app's order; empty before the first.
     pub checks: Vec<CheckResult>,
-    /// The version whose health checks these are the answers to.
+    /// The version of the health checks that produced these results.
     #[serde(default)]
     pub judged_by: Version,
-    /// The version whose health checks its agent was told; it is told others when it is its turn.
+    /// The version of the health checks assigned to it. A rollout updates this instance by instance.
     #[serde(default)]
     pub follows: Version,
-    /// Since when it has been what it shall be.
+    /// Since when it has been running, healthy and ready.
     #[serde(default)]
     pub since: Since,
-    /// Why other health checks, that it is to be judged by when it has passed them, do not succeed; for people.
+    /// Why the new health checks on trial are failing.
     #[serde(default)]
     pub trial: Option<String>,
-    /// What its readiness check says.
+    /// The result of its readiness check.
     pub readiness: Readiness,
-    /// The reservation it holds, where it is resident.
+    /// Its volume reservation, for resident apps.
     pub reservation: Option<InstanceId>,
-    /// When it was placed, for people.
+    /// When it was placed, in wall-clock time.
     pub launched_at: Timestamp,
-    /// When it was placed.
+    /// When it was placed, in cluster time.
     #[serde(default)]
     pub launched: Moment,
-    /// When its agent last had news of it before it ran; its launch, before the first.
+    /// When its agent last reported startup progress. Initially the launch time.
     pub news_at: Moment,
-    /// When its agent said that it runs, for people.
+    /// When it was reported running, in wall-clock time.
     pub started_at: Option<Timestamp>,
-    /// When its agent said that it runs.
+    /// When it was reported running, in cluster time.
     #[serde(default)]
     pub started: Option<Moment>,
-    /// The container's own address, where it has one.
+    /// The container's IP address, if any.
     pub ip: Option<String>,
-    /// What its agent is doing, or why it waits; for people.
+    /// The agent's status message.
     pub message: String,
 }
 
-/// Since when an instance has been what it shall be, without a break, by the cluster's clock. Absent: it is not.
+/// The cluster times since which each state has held without interruption. `None` if it does not hold.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Since {
     /// Its container has been running.
@@ -82,21 +82,21 @@ pub struct Since {
     pub ready: Option<Moment>,
 }
 
-/// What the cluster wants of an instance. Only ever goes from run to stop.
+/// An instance's desired state. It only ever changes from run to stop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Goal {
-    /// It shall run.
+    /// It should be running.
     Run,
-    /// It shall end and its container be removed.
+    /// It should be stopped and its container removed.
     Stop(StopReason),
 }
 
-/// Why an instance shall end.
+/// Why an instance is stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum StopReason {
     /// A newer version took its place.
     Replaced,
-    /// There were more than wanted.
+    /// The app has more instances than desired.
     Surplus,
     /// The app was deleted.
     Removed,
@@ -104,84 +104,83 @@ pub enum StopReason {
     Killed,
     /// Its health checks failed too often.
     Unhealthy,
-    /// It had ended by itself; its container is to be removed.
+    /// It exited on its own, and its container must be removed.
     Ended,
     /// Its node was lost, and another instance took its place.
     Lost,
     /// It did not start in time.
     Stuck,
-    /// Its node is drained, or it was told to move, and another instance takes its place elsewhere.
+    /// It is replaced on another node because of a drain or move.
     Drained,
-    /// It is a job's, and did not end in time.
+    /// It belongs to a job and timed out.
     Overdue,
 }
 
-/// How far an instance has come. Ordered: a report never takes it back.
+/// An instance's observed state. It never moves backward.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Condition {
     /// Placed; its agent has not seen it running yet.
     Staging,
-    /// Its container runs.
+    /// Its container is running.
     Running,
-    /// Its container has ended, or could not be started.
+    /// Its container exited or failed to start.
     Ended(End),
 }
 
 /// How an instance ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct End {
-    /// In which way.
+    /// The kind of exit.
     pub kind: EndKind,
-    /// The container's exit code, where it had one.
+    /// The container's exit code, if any.
     pub exit_code: Option<i64>,
-    /// Why, for people.
+    /// A description of the exit.
     pub message: String,
 }
 
-/// In which way an instance ended.
+/// The kinds of instance exit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum EndKind {
-    /// With exit code 0, by itself.
+    /// It exited on its own with code 0.
     Finished,
-    /// With another exit code, by itself.
+    /// It exited on its own with another code.
     Failed,
-    /// By the kernel, for want of memory.
+    /// The kernel's OOM killer ended it.
     OutOfMemory,
-    /// It could not be started: image, port or configuration.
+    /// It failed to start because of its image, ports or configuration.
     NotStarted,
-    /// Because the cluster wanted it to.
+    /// The cluster stopped it.
     Killed,
     /// Its health checks failed too often.
     Unhealthy,
-    /// By no deed of its own: its container is gone, or, with an exit code, has ended with its machine.
+    /// Its container disappeared or, if there is an exit code, died with its host.
     Vanished,
 }
 
 impl EndKind {
-    /// Whether it becomes the app's last failure, and may delay its next launch.
+    /// Returns whether this becomes the app's last failure and may cause a backoff.
     pub const fn is_failure(self) -> bool {
         !matches!(self, Self::Killed)
     }
 }
 
 impl Instance {
-    /// Whether it shall run and has not ended: it counts towards what the app wants.
+    /// Returns whether it should run and has not exited, and so counts toward the desired instances.
     pub const fn is_wanted(&self) -> bool {
         matches!(self.goal, Goal::Run) && !self.has_ended()
     }
 
-    /// Whether its container has ended.
+    /// Returns whether its container has exited.
     pub const fn has_ended(&self) -> bool {
         matches!(self.condition, Condition::Ended(_))
     }
 
-    /// Whether its container runs.
+    /// Returns whether its container is running.
     pub const fn is_running(&self) -> bool {
         matches!(self.condition, Condition::Running)
     }
 
-    /// Since when it has been running, healthy where it is `checked`, and ready where it is `asked` for that; absent:
-    /// it is not.
+    /// Returns since when it has been running, healthy (if `checked`) and ready (if `asked`), or `None` if it is not.
     pub fn good_since(&self, checked: bool, asked: bool) -> Option<Moment> {
         let Since { running, healthy, ready } = self.since;
         let mut since = running.filter(|_| self.is_running())?;
@@ -194,12 +193,12 @@ impl Instance {
         Some(since)
     }
 
-    /// Whether it serves: running, and healthy where the app has health checks, or forgiven the last failures.
+    /// Returns whether it is running and, if the app has health checks, healthy or below the failure threshold.
     pub fn is_serving(&self, has_checks: bool) -> bool {
         self.is_running() && (!has_checks || self.health == Health::Healthy || self.is_forgiven())
     }
 
-    /// Whether it is unhealthy by nothing but failures that do not count yet.
+    /// Returns whether it is unhealthy but below the failure threshold.
     pub fn is_forgiven(&self) -> bool {
         self.health == Health::Unhealthy
             && !self.checks.is_empty()

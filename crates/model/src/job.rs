@@ -1,7 +1,6 @@
-//! Jobs: apps that run to their ends (`docs/decisions/0110-a-job-is-an-app-that-ends.md`).
+//! Jobs: apps that run to completion.
 //!
-//! A job is defined as any app, with a label that makes it one. It has an instance while a *run* of it is under way, and none
-//! in between.
+//! A job is defined like any app, plus a label. It has an instance only while a run is in progress.
 
 use super::{DeploymentId, InstanceId, Moment, Timestamp, Version};
 use croner::Cron;
@@ -15,25 +14,25 @@ use std::sync::Arc;
 /// The label that makes an app a job: `true`.
 pub const JOB_LABEL: &str = "EKIDEN_JOB";
 
-/// The label by which an app says when it runs, as `cron` has it; it is a job then.
+/// The label with a cron schedule. It also makes the app a job.
 pub const SCHEDULE_LABEL: &str = "EKIDEN_SCHEDULE";
 
-/// The label by which a schedule says where it is so late, such as `Europe/Berlin`; UTC where it does not.
+/// The label with the schedule's time zone, such as `Europe/Berlin`. Defaults to UTC.
 pub const TIME_ZONE_LABEL: &str = "EKIDEN_TIME_ZONE";
 
-/// The label by which a job says how often a run of it is tried.
+/// The label with the number of attempts per run.
 pub const ATTEMPTS_LABEL: &str = "EKIDEN_ATTEMPTS";
 
-/// The label by which a job says how long a try may take, in seconds.
+/// The label with the timeout per attempt, in seconds.
 pub const TIMEOUT_LABEL: &str = "EKIDEN_TIMEOUT";
 
-/// A try may take so long where a job says nothing, seconds: a day.
+/// The default timeout per attempt: one day.
 pub const TIMEOUT_S: u64 = 24 * 60 * 60;
 
-/// So many runs of each job are remembered.
+/// Number of runs retained per job.
 pub const RUNS_KEPT: usize = 30;
 
-/// A run whose time was missed, as nobody led, is made up for if it is no more than so late, milliseconds: an hour.
+/// A run missed while there was no leader is made up if it is at most this late.
 pub const LATE_MS_MAX: u64 = 60 * 60 * 1000;
 
 /// Whether an app with these labels is a job.
@@ -41,17 +40,17 @@ pub fn is_job(labels: &BTreeMap<String, String>) -> bool {
     labels.get(JOB_LABEL).is_some_and(|it| it == "true") || labels.contains_key(SCHEDULE_LABEL)
 }
 
-/// How a job is run, as its labels say it.
+/// A job's options, read from its labels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct JobTerms {
-    /// A run has failed when so many tries have; tries that could not be started are not counted.
+    /// The number of failed attempts that fail a run. Failed starts do not count.
     pub attempts: u32,
-    /// A try ends after so long, milliseconds.
+    /// The timeout per attempt in milliseconds.
     pub timeout_ms: u64,
 }
 
 impl JobTerms {
-    /// What these labels say, which were checked when the app was accepted.
+    /// Reads the options from already validated labels.
     pub fn of(labels: &BTreeMap<String, String>) -> Self {
         let number = |name| labels.get(name).and_then(|it| it.parse::<u64>().ok()).filter(|it| *it > 0);
         Self {
@@ -61,7 +60,7 @@ impl JobTerms {
     }
 }
 
-/// When a job runs by itself.
+/// A job's cron schedule.
 #[derive(Clone, Debug)]
 pub struct Schedule {
     cron: Cron,
@@ -69,16 +68,17 @@ pub struct Schedule {
 }
 
 impl Schedule {
-    /// The schedule that these labels describe; absent: the job runs when it is deployed.
+    /// Parses the schedule from labels. Returns `None` for a job that runs when it is deployed.
     ///
     /// # Errors
-    /// The label that is wrong, and in which way.
+    ///
+    /// Returns the invalid label and the error message.
     pub fn of(labels: &BTreeMap<String, String>) -> Result<Option<Self>, (&'static str, String)> {
         let Some(text) = labels.get(SCHEDULE_LABEL) else { return Ok(None) };
         let zone = match labels.get(TIME_ZONE_LABEL).map(String::as_str) {
             None | Some("UTC") => TimeZone::UTC,
             Some(name) => TimeZoneDatabase::bundled().get(name).map_err(|_| {
-                (TIME_ZONE_LABEL, format!("there is no time zone '{name}'; they are called such as 'Europe/Berlin'"))
+                (TIME_ZONE_LABEL, format!("unknown time zone '{name}'; use a name such as 'Europe/Berlin'"))
             })?,
         };
         // As in Vixie cron, a day has to match both day fields if either of them starts with `*`, and one of them otherwise.
@@ -87,25 +87,25 @@ impl Schedule {
         let parser =
             CronParser::builder().seconds(Seconds::Optional).year(Year::Disallowed).dom_and_dow(both_days).build();
         let wrong = |it: String| {
-            let form = "must be 'MINUTE HOUR DAY MONTH WEEKDAY' as in '30 3 * * *', or one such as '@daily'";
+            let form = "must be 'MINUTE HOUR DAY MONTH WEEKDAY' as in '30 3 * * *', or a shorthand such as '@daily'";
             (SCHEDULE_LABEL, format!("{form}: {it}"))
         };
         let cron = parser.parse(text).map_err(|it| wrong(it.to_string()))?;
         let schedule = Self { cron, zone };
-        // From here on the next 29th of February is as far away as it can be.
+        // Start just after a leap day, so that the next February 29 is furthest away.
         if schedule.after(Timestamp(1_709_251_200_000)).is_none() {
-            return Err(wrong("no day is such".to_owned()));
+            return Err(wrong("no date matches it".to_owned()));
         }
         Ok(Some(schedule))
     }
 
-    /// The first time after this one.
+    /// Returns the first scheduled time after `time`.
     pub fn after(&self, time: Timestamp) -> Option<Timestamp> {
         let next = self.cron.find_next_occurrence(&self.here(time)?, false).ok()?;
         u64::try_from(next.timestamp().as_millisecond()).ok().map(Timestamp)
     }
 
-    /// The last time that is not after this one.
+    /// Returns the last scheduled time at or before `time`.
     fn until(&self, time: Timestamp) -> Option<Timestamp> {
         let last = self.cron.find_previous_occurrence(&self.here(time)?, true).ok()?;
         u64::try_from(last.timestamp().as_millisecond()).ok().map(Timestamp)
@@ -116,45 +116,45 @@ impl Schedule {
         Some(time.to_zoned_datetime(self.zone.clone()))
     }
 
-    /// The time for which a run is to begin at `now`, or will next, where the last one was begun for `last`. Of several that
-    /// were missed it is the newest, and none that is too late for.
+    /// Returns the scheduled time of the next run, given that of the `last` one. Of several missed times only the
+    /// newest counts, and only if it is recent enough.
     pub fn next(&self, last: Timestamp, now: Timestamp) -> Option<Timestamp> {
         let missed = self.until(now).filter(|it| *it > last && now.since_ms(*it) <= LATE_MS_MAX);
         missed.or_else(|| self.after(last.max(now)))
     }
 }
 
-/// The runs of a job: what is kept of them beside its definition.
+/// A job's run history.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Runs {
-    /// The one that is under way.
+    /// The run in progress.
     pub open: Option<Run>,
-    /// Those that ended, the newest last; [`RUNS_KEPT`] at most.
+    /// Up to [`RUNS_KEPT`] finished runs, newest last.
     pub past: VecDeque<Arc<Run>>,
-    /// How many there have been.
+    /// The total number of runs.
     pub count: u64,
-    /// The last time of its schedule for which one was to begin.
+    /// The last scheduled time that was handled.
     pub ticked: Timestamp,
 }
 
-/// One time that a job ran, or was to.
+/// One run of a job, possibly skipped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Run {
-    /// The first has 1.
+    /// Its number, starting at 1.
     pub number: u64,
     /// Why it began.
     pub cause: RunCause,
-    /// The version that was wanted then.
+    /// The desired version at the time.
     pub version: Version,
-    /// When it began, for people.
+    /// When it began, in wall-clock time.
     pub at: Timestamp,
-    /// When it began.
+    /// When it began, in cluster time.
     pub begun: Moment,
-    /// So many tries have failed.
+    /// The number of failed attempts.
     pub failures: u32,
-    /// The instance that was tried last.
+    /// The instance of the latest attempt.
     pub instance: Option<InstanceId>,
-    /// How it ended; absent while it is under way.
+    /// How it ended, or `None` while it is in progress.
     pub end: Option<RunEnd>,
 }
 
@@ -163,38 +163,38 @@ pub struct Run {
 pub enum RunCause {
     /// The job was deployed, or restarted.
     Deployed(DeploymentId),
-    /// It was time by its schedule.
+    /// It was scheduled for this time.
     Scheduled(Timestamp),
 }
 
 /// How a run ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunEnd {
-    /// In which way.
+    /// The outcome.
     pub outcome: RunOutcome,
-    /// When, for people.
+    /// When it ended.
     pub at: Timestamp,
-    /// The exit code of the last try, where it had one.
+    /// The exit code of the last attempt, if any.
     pub exit_code: Option<i64>,
-    /// Why, for people.
+    /// A description of the outcome.
     pub message: String,
 }
 
-/// In which way a run ended.
+/// The outcome of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RunOutcome {
-    /// With exit code 0.
+    /// It exited with code 0.
     Succeeded,
-    /// Its tries failed.
+    /// All attempts failed.
     Failed,
-    /// Somebody ended it, or another one took its place.
+    /// It was stopped or replaced.
     Stopped,
-    /// The one before was still under way.
+    /// The previous run was still in progress.
     Skipped,
 }
 
 impl RunOutcome {
-    /// As it is written everywhere.
+    /// Returns the outcome's public name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Succeeded => "succeeded",
@@ -204,7 +204,7 @@ impl RunOutcome {
         }
     }
 
-    /// As it is said of a run.
+    /// Returns the outcome as a verb phrase.
     pub const fn words(self) -> &'static str {
         match self {
             Self::Succeeded => "succeeded",
@@ -216,25 +216,25 @@ impl RunOutcome {
 }
 
 impl Runs {
-    /// The last that ended and was not skipped.
+    /// Returns the last finished run that was not skipped.
     pub fn last(&self) -> Option<&Arc<Run>> {
         let ran = |it: &&Arc<Run>| it.end.as_ref().is_some_and(|it| it.outcome != RunOutcome::Skipped);
         self.past.iter().rev().find(ran)
     }
 
-    /// Whether the last one failed, and none is under way that may succeed.
+    /// Returns whether the last run failed and none is in progress.
     pub fn has_failed(&self) -> bool {
         let end = self.last().and_then(|it| it.end.as_ref());
         self.open.is_none() && end.is_some_and(|it| it.outcome == RunOutcome::Failed)
     }
 
-    /// Begins one.
+    /// Starts a run.
     pub fn begin(&mut self, cause: RunCause, version: Version, (at, begun): (Timestamp, Moment)) {
         self.count += 1;
         self.open = Some(Run { number: self.count, cause, version, at, begun, failures: 0, instance: None, end: None });
     }
 
-    /// Notes the end of the one that is under way.
+    /// Finishes the run in progress.
     pub fn end(&mut self, end: RunEnd) {
         let Some(run) = self.open.take() else { return };
         self.past.push_back(Arc::new(Run { end: Some(end), ..run }));
@@ -259,13 +259,13 @@ mod tests {
     }
 
     #[test]
-    fn it_is_time_where_the_schedule_says() {
+    fn computes_next_scheduled_time() {
         for (text, zone, after, next) in [
             ("30 3 * * *", "UTC", "2026-03-28T03:30:00Z", "2026-03-29T03:30:00.000Z"),
             ("30 3 * * *", "Europe/Berlin", "2026-01-01T00:00:00Z", "2026-01-01T02:30:00.000Z"),
-            // In that night clocks go from 2 to 3, and what was to be between is done at once after it.
+            // Clocks jump from 2:00 to 3:00, so the run starts right after the jump.
             ("30 2 * * *", "Europe/Berlin", "2026-03-28T12:00:00Z", "2026-03-29T01:00:00.000Z"),
-            // In that one they go back from 3 to 2, and it is half past two twice: the first counts.
+            // Clocks go back from 3:00 to 2:00, and only the first 2:30 counts.
             ("30 2 * * *", "Europe/Berlin", "2026-10-24T12:00:00Z", "2026-10-25T00:30:00.000Z"),
             ("30 2 * * *", "Europe/Berlin", "2026-10-25T00:30:00Z", "2026-10-26T01:30:00.000Z"),
             ("0 9 * * MON-FRI", "UTC", "2026-12-25T09:00:00Z", "2026-12-28T09:00:00.000Z"),
@@ -282,14 +282,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_schedule_is_refused() {
+    fn rejects_invalid_schedules() {
         for (text, zone, why) in [
             ("", "UTC", "EKIDEN_SCHEDULE: must be"),
             ("daily", "UTC", "EKIDEN_SCHEDULE: must be"),
             ("61 * * * *", "UTC", "EKIDEN_SCHEDULE: must be"),
             ("0 0 31 2 *", "UTC", "EKIDEN_SCHEDULE: must be"),
             ("0 0 * * * * 2026", "UTC", "EKIDEN_SCHEDULE: must be"),
-            ("@daily", "Berlin", "EKIDEN_TIME_ZONE: there is no time zone 'Berlin'"),
+            ("@daily", "Berlin", "EKIDEN_TIME_ZONE: unknown time zone 'Berlin'"),
         ] {
             let found = schedule(text, zone).map(|_| ()).unwrap_err();
             assert!(found.starts_with(why), "{text}: {found}");
@@ -297,15 +297,15 @@ mod tests {
     }
 
     #[test]
-    fn what_was_missed_is_made_up_for_once() {
+    fn makes_up_one_missed_run() {
         let hourly = schedule("0 * * * *", "UTC").unwrap();
         for (last, now, next) in [
             ("2026-12-25T08:00:00Z", "2026-12-25T08:30:00Z", "2026-12-25T09:00:00.000Z"),
             ("2026-12-25T08:00:00Z", "2026-12-25T09:00:02Z", "2026-12-25T09:00:00.000Z"),
             ("2026-12-25T09:00:00Z", "2026-12-25T09:00:02Z", "2026-12-25T10:00:00.000Z"),
-            // Nobody led for a day: the last one counts.
+            // No leader for a day: only the last missed time counts.
             ("2026-12-24T09:00:00Z", "2026-12-25T09:20:00Z", "2026-12-25T09:00:00.000Z"),
-            // A clock was an instant ahead.
+            // A clock was slightly ahead.
             ("2026-12-25T09:00:00Z", "2026-12-25T08:59:59Z", "2026-12-25T10:00:00.000Z"),
         ] {
             let found = hourly.next(time(last), time(now)).unwrap();

@@ -1,4 +1,4 @@
-//! The nouns. One file each; `docs/glossary.md` says in words what these say in types.
+//! The data model, with one file per concept. `docs/glossary.md` defines the terms.
 
 mod address;
 mod app;

@@ -1,83 +1,82 @@
-//! Locks: what somebody holds against the changes of others, and what stays at one version.
+//! Locks, which block changes by other users, and pins, which hold an app at one version.
 //!
-//! A lock holds what is *wanted*: definitions, numbers, what there is. What makes things as wanted again is never held:
-//! whatever is locked is healed.
+//! Both protect only the desired state. They never block recovery from failures.
 
 use super::{LockId, Moment, PathId, Timestamp, Version};
 use serde::{Deserialize, Serialize};
 
-/// So many locks there are at once, and so many pins.
+/// Maximum number of locks, and of pins.
 pub const LOCKS_MAX: usize = 1_000;
 
-/// A reason has no more bytes, nor has a link.
+/// Maximum size of a reason or link.
 pub const LOCK_TEXT_BYTES_MAX: usize = 1_000;
 
-/// A lock holds for so long where nobody says for how long, milliseconds: what is forgotten is free on the same day.
+/// The default TTL, short enough that a forgotten lock expires the same day.
 pub const LOCK_MS: u64 = 2 * 60 * 60 * 1000;
 
-/// A lock holds for no longer, from when it was taken or extended last, milliseconds: a week.
+/// The maximum TTL: one week.
 pub const LOCK_MS_MAX: u64 = 7 * 24 * 60 * 60 * 1000;
 
-/// Somebody's hand on an app, a pod, or a group and everything in it.
+/// A lock or pin on an app, a pod or a whole group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lock {
-    /// Its name.
+    /// Its ID.
     pub id: LockId,
-    /// What it is on.
+    /// The locked path.
     pub path: PathId,
-    /// The version at which an app or a pod stays, whoever asks; absent: it is its owner's alone to change.
+    /// For a pin, the version that nobody may change. `None` for a lock, which still lets its owner make changes.
     pub pinned: Option<Version>,
-    /// Who has it.
+    /// The user who holds it.
     pub owner: String,
-    /// Why.
+    /// The reason.
     pub reason: String,
-    /// Where to read more, such as an issue or a build; empty: nowhere.
+    /// A related URL, such as an issue or build, or empty.
     pub link: String,
-    /// Since when.
+    /// When it was acquired.
     pub since: Timestamp,
-    /// Until when; absent: until somebody ends it.
+    /// When it expires, if ever.
     pub until: Option<Moment>,
 }
 
-/// What whoever takes a lock says of it.
+/// The options for a lock or pin.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LockTerms {
-    /// Why.
+    /// The reason.
     pub reason: String,
-    /// Where to read more; empty: nowhere.
+    /// A related URL, or empty.
     pub link: String,
-    /// For how long, milliseconds; absent: [`LOCK_MS`], and for a pin until somebody ends it.
+    /// The TTL in milliseconds. Defaults to [`LOCK_MS`] for a lock and no expiry for a pin.
     pub for_ms: Option<u64>,
 }
 
-/// How a lock came to its end.
+/// How a lock ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LockEnd {
-    /// Its time was over.
+    /// It expired.
     Expired,
-    /// Its owner ended it, or somebody a pin.
+    /// Its owner released it, or any user released a pin.
     Released {
-        /// Who.
+        /// The user who released it.
         by: String,
     },
-    /// Somebody else ended it.
+    /// Another user broke it.
     Broken {
-        /// Who.
+        /// The user who broke it.
         by: String,
-        /// Why.
+        /// The reason.
         reason: String,
     },
-    /// What it was on is no more, or has another pin.
+    /// Its target was removed or pinned again.
     Gone,
 }
 
 impl Lock {
-    /// Whether it is still in force.
+    /// Returns whether it has not expired.
     pub fn holds(&self, now: Moment) -> bool {
         self.until.is_none_or(|it| now < it)
     }
 
-    /// Until when on the calendar, as far as that can be said: the cluster's own time stands still while nobody leads.
+    /// Estimates the expiry in wall-clock time. Cluster time stops while there is no leader.
     pub fn until_time(&self, time: Timestamp, now: Moment) -> Option<Timestamp> {
         self.until.map(|it| time.plus_ms(it.since_ms(now)))
     }

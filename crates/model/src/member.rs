@@ -1,25 +1,24 @@
-//! Members: the processes of the control plane.
+//! The servers of the control plane.
 
 use serde::{Deserialize, Serialize};
 
-/// A cluster has no more members: what one writes all others write too, and more than seven outlive no more of what
-/// happens to clusters.
+/// Maximum number of servers. Each replicates every write, and more than seven add no practical fault tolerance.
 pub const MEMBERS_MAX: usize = 7;
 
-/// Where a member is reached, and on which disk its log is.
+/// A server's addresses and disk identity.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// Its port for members and agents, `host:port`.
+    /// Its RPC address for servers and agents, as `host:port`.
     pub link: String,
-    /// Its API, `host:port`.
+    /// Its API address, as `host:port`.
     pub http: String,
-    /// A number that its data directory has drawn; 0 where it has not said so yet. With another one it has forgotten what
-    /// it acknowledged, and is not this member any more.
+    /// The random ID of its data directory, or 0 if not yet reported. A server with a different one has lost entries
+    /// that it acknowledged, and is no longer this member.
     #[serde(default, skip_serializing_if = "is_none_yet")]
     pub disk: u64,
 }
 
-/// Whether a number says nothing: a field that earlier programs do not know is not written before it does.
+/// Returns whether a value is the default. Such fields are omitted so that older binaries can read the record.
 pub fn is_none_yet<T: Default + PartialEq>(it: &T) -> bool {
     *it == T::default()
 }

@@ -1,4 +1,4 @@
-//! Nodes: machines that run instances.
+//! Nodes: the hosts that run instances.
 
 use super::{
     Cordon, Footprint, Grants, InstanceId, Moment, NodeCondition, NodeId, Orphan, Protocol, Resources, Timestamp,
@@ -12,62 +12,61 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-/// A machine with an agent, as the cluster keeps it.
+/// A node's stored state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Node {
-    /// What its agent says of it.
+    /// The description from its agent.
     pub description: Arc<NodeDescription>,
     /// Whether instances may be placed on it.
     pub status: NodeStatus,
-    /// What its instances hold, also those that end, until their containers are confirmed removed; and orphans that run.
+    /// Resources allocated to running orphans, and to instances until their containers are confirmed removed.
     pub used: Resources,
-    /// Who holds which host port; those that nobody holds are not in it.
+    /// The allocated host ports and their holders.
     pub ports: OrdMap<u16, PortHolders>,
-    /// Where the search for the next free port of the range starts: a freed port rests as long as possible.
+    /// Where the search for a free port starts, so that freed ports are reused as late as possible.
     pub next_port: u16,
     /// Its instances.
     pub instances: OrdSet<InstanceId>,
     /// The reservations on it; their disk is part of [`Node::used`].
     pub reservations: OrdSet<InstanceId>,
-    /// What is thought of it after instances could not be started there; absent: nothing.
+    /// Its record of start failures, if any.
     #[serde(default)]
     pub trouble: Option<Arc<Trouble>>,
-    /// Containers on its engine that no assignment covers.
+    /// Its orphaned containers.
     #[serde(default)]
     pub orphans: OrdMap<InstanceId, Orphan>,
-    /// Why its agent cannot tell Consul what is to be found there, for people; absent: it can, or has no Consul. What
-    /// was told before stays found.
+    /// Why its agent cannot update Consul, if it cannot. Existing registrations remain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mute: Option<String>,
-    /// How wrong its machine's clock is, for people; absent: it is not. Nothing is decided by it.
+    /// A description of its clock skew, if any. Informational only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock: Option<String>,
-    /// Who has closed it, and why; absent: nobody has.
+    /// Its cordon, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cordon: Option<Arc<Cordon>>,
-    /// Since when it has had what its agent says is wrong with it, for people.
+    /// When each condition reported by its agent began.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub wrong_since: OrdMap<NodeCondition, Timestamp>,
 }
 
-/// Who holds a host port: each transport of a number has its own holder.
+/// The holders of a host port, one per protocol.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct PortHolders {
-    /// The instance that is reached by TCP.
+    /// The instance that holds the TCP port.
     pub tcp: Option<InstanceId>,
-    /// The instance that is reached by UDP.
+    /// The instance that holds the UDP port.
     pub udp: Option<InstanceId>,
 }
 
 impl PortHolders {
-    /// Who keeps others from a port of this protocol.
+    /// Returns the instance that conflicts with this protocol, if any.
     pub fn of(&self, protocol: Protocol) -> Option<InstanceId> {
         self.tcp.filter(|_| protocol.has_tcp()).or(self.udp.filter(|_| protocol.has_udp()))
     }
 }
 
 impl<'de> Deserialize<'de> for PortHolders {
-    /// In older snapshots a number has one holder, of which nobody can say whether by TCP or UDP: it holds both.
+    /// Older snapshots store one holder without a protocol. It is read as holding both.
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         #[derive(Deserialize)]
         struct ByTransport {
@@ -97,46 +96,46 @@ impl<'de> Deserialize<'de> for PortHolders {
     }
 }
 
-/// What an agent says of its machine when it registers.
+/// The description that an agent sends when it registers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeDescription {
     /// Its name.
     pub id: NodeId,
-    /// The agent's own random id, kept in its data directory: which node it is, whatever its name is.
+    /// The agent's random ID, stored in its data directory. It identifies the node across renames.
     pub agent: u64,
-    /// Host name or address under which instances' ports are reached; Marathon's `task.host`.
+    /// The host name or address at which instances' ports are reachable; Marathon's `task.host`.
     pub address: String,
-    /// What the machine offers to instances.
+    /// The resources available to instances.
     pub capacity: Resources,
-    /// The host ports it offers when an app leaves the choice.
+    /// The range for dynamically assigned host ports.
     pub ports: PortRange,
-    /// Attributes that constraints may name, as text.
+    /// Attributes for constraints.
     pub attributes: BTreeMap<String, String>,
-    /// The agent's and the Docker engine's versions, for people.
+    /// The agent and Docker versions, for display.
     pub versions: BTreeMap<String, String>,
-    /// What its operator lets apps have beside what is harmless.
+    /// The privileged options that its operator allows.
     #[serde(default)]
     pub grants: Grants,
 }
 
-/// A node has so many attributes at most; its agent says as many versions. Constraints name a handful.
+/// Maximum number of attributes, and of versions.
 const TEXTS_MAX: usize = 256;
 
-/// The longest name of an attribute, in bytes.
+/// Maximum size of an attribute name.
 const NAME_BYTES_MAX: usize = 128;
 
-/// The longest value of an attribute, in bytes; constraints compare it with what stands in a definition.
+/// Maximum size of an attribute value.
 const VALUE_BYTES_MAX: usize = 1024;
 
-/// All attributes together, or all versions, in bytes: an agent's introduction stays a short message.
+/// Maximum total size of the attributes, and of the versions. Keeps the registration message small.
 const TEXT_BYTES_MAX: usize = 24 << 10;
 
-/// No machine has more thousandths of a core, or bytes: sums of many nodes stay whole numbers.
+/// Maximum millicores or bytes per node, so that sums over many nodes cannot overflow.
 const AMOUNT_MAX: u64 = 1 << 52;
 
 impl NodeDescription {
-    /// Why a node cannot be what its agent says, for people; absent: it can. What an agent says is printed, logged,
-    /// compared and kept for ever, so it is judged as what a user says is.
+    /// Returns why the description is invalid, if it is. It is printed, logged and stored permanently, so it is
+    /// validated like user input.
     pub fn objection(&self) -> Option<String> {
         if !NodeId::is_valid(self.id.as_str()) {
             return Some("the node's name must be 1 to 253 letters, digits, '-', '.' or '_'".to_owned());
@@ -144,7 +143,7 @@ impl NodeDescription {
         let in_address = |it: u8| it.is_ascii_alphanumeric() || matches!(it, b'-' | b'.' | b'_' | b':' | b'%');
         if !(1..=253).contains(&self.address.len()) || !self.address.bytes().all(in_address) {
             return Some(format!(
-                "the node's address must be a host name or an IP address without brackets and port; it is '{}'",
+                "the node's address must be a host name or an IP address without brackets or port; got '{}'",
                 shortened(&self.address)
             ));
         }
@@ -153,7 +152,7 @@ impl NodeDescription {
         }
         let Resources { cpu_milli, memory_bytes, disk_bytes } = self.capacity;
         if [cpu_milli, memory_bytes, disk_bytes].into_iter().any(|it| it > AMOUNT_MAX) {
-            return Some("the node's cpus, memory or disk are more than any machine has".to_owned());
+            return Some("the node's cpus, memory or disk exceed the supported maximum".to_owned());
         }
         text_objection("attributes", &self.attributes).or_else(|| text_objection("versions", &self.versions))
     }
@@ -164,7 +163,8 @@ fn text_objection(what: &str, texts: &BTreeMap<String, String>) -> Option<String
     if texts.len() > TEXTS_MAX || bytes > TEXT_BYTES_MAX {
         let n = texts.len();
         return Some(format!(
-            "the node has {n} {what} of {bytes} bytes: at most {TEXTS_MAX} of {TEXT_BYTES_MAX} bytes are taken"
+            "the node has {n} {what} totaling {bytes} bytes; the limits are {TEXTS_MAX} entries and {TEXT_BYTES_MAX} \
+             bytes"
         ));
     }
     let bad = |(name, value): &(&String, &String)| {
@@ -182,12 +182,12 @@ fn text_objection(what: &str, texts: &BTreeMap<String, String>) -> Option<String
     })
 }
 
-/// A text that may be anything, so that it can be printed.
+/// Truncates and escapes untrusted text for an error message.
 fn shortened(text: &str) -> String {
     text.chars().take(64).flat_map(char::escape_debug).collect()
 }
 
-/// A range of port numbers, both ends included.
+/// An inclusive range of ports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct PortRange {
     /// The lowest.
@@ -197,24 +197,24 @@ pub struct PortRange {
 }
 
 impl Default for PortRange {
-    /// 31000–32000: what Mesos agents offer, and what Marathon's users have in their firewalls.
+    /// Returns 31000–32000, the Mesos default that Marathon users already allow in their firewalls.
     fn default() -> Self {
         Self { first: 31000, last: 32000 }
     }
 }
 
 impl PortRange {
-    /// Whether a number is in it.
+    /// Returns whether the range contains this port.
     pub const fn contains(self, number: u16) -> bool {
         self.first <= number && number <= self.last
     }
 
-    /// How many numbers are in it.
+    /// Returns the number of ports.
     pub const fn len(self) -> usize {
         (self.last as usize + 1).saturating_sub(self.first as usize)
     }
 
-    /// Whether none is.
+    /// Returns whether the range is empty.
     pub const fn is_empty(self) -> bool {
         self.len() == 0
     }
@@ -223,18 +223,18 @@ impl PortRange {
 /// Whether instances may be placed on a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NodeStatus {
-    /// They may.
+    /// It accepts instances.
     Ready,
-    /// Its agent says that new instances would not start, and why; running ones are left alone.
+    /// Its agent reports that new instances cannot start. Running ones are unaffected.
     Degraded {
-        /// Why, for people.
+        /// The reason.
         reason: String,
     },
-    /// Its agent was not heard of for too long.
+    /// Its heartbeat timed out.
     Lost {
-        /// When it was given up, for people.
+        /// When it was marked lost, in wall-clock time.
         since: Timestamp,
-        /// When it was given up.
+        /// When it was marked lost, in cluster time.
         #[serde(default)]
         moment: Moment,
     },
@@ -246,40 +246,40 @@ impl Node {
         &self.description.id
     }
 
-    /// What its instances and orphans leave.
+    /// Returns the unallocated resources.
     pub fn free(&self) -> Resources {
         self.description.capacity.minus(&self.used)
     }
 
-    /// Whether it takes new instances, as far as its troubles are concerned.
+    /// Returns its trust level, based on recent start failures.
     pub fn trust(&self, now: Moment) -> Trust {
         self.trouble.as_ref().map_or(Trust::Full, |it| it.trust(now))
     }
 
-    /// Whether new instances may be placed on it, as far as its agent and users are concerned.
+    /// Returns whether it is ready and not cordoned.
     pub fn is_open(&self) -> bool {
         self.status == NodeStatus::Ready && self.cordon.is_none()
     }
 
-    /// Whether its instances are to move to other nodes.
+    /// Returns whether it is being drained.
     pub fn drains(&self) -> bool {
         self.cordon.as_ref().is_some_and(|it| it.drains)
     }
 
-    /// Why nothing new is placed on it, or only with care: its agent's reason, what failed there, or that what is new
-    /// would not be found. None while it is as it should be, or lost.
+    /// Returns why placement on it is blocked or limited: its agent's reason, start failures or a Consul error. Returns
+    /// `None` if it is healthy or lost.
     pub fn degraded(&self) -> Option<String> {
         match &self.status {
             NodeStatus::Degraded { reason } => Some(reason.clone()),
             NodeStatus::Ready => {
                 let trouble = self.trouble.as_ref().and_then(|it| it.reason());
-                trouble.or_else(|| Some(format!("Consul cannot be told of new instances: {}", self.mute.as_ref()?)))
+                trouble.or_else(|| Some(format!("cannot register new instances in Consul: {}", self.mute.as_ref()?)))
             }
             NodeStatus::Lost { .. } => None,
         }
     }
 
-    /// What is wrong with it, each with its words, while it is not lost.
+    /// Returns its conditions with their messages. Empty for a lost node.
     pub fn conditions(&self) -> Vec<(NodeCondition, String)> {
         let its_own = match &self.status {
             NodeStatus::Lost { .. } => return Vec::new(),
@@ -287,17 +287,17 @@ impl Node {
             NodeStatus::Ready => None,
         };
         let trouble = self.trouble.as_ref().and_then(|it| Some((NodeCondition::StartsFail, it.reason()?)));
-        let mute = self.mute.as_ref().map(|it| (NodeCondition::ConsulAway, format!("Consul cannot be told: {it}")));
+        let mute = self.mute.as_ref().map(|it| (NodeCondition::ConsulAway, format!("cannot update Consul: {it}")));
         let clock = self.clock.as_ref().map(|it| (NodeCondition::ClockWrong, it.clone()));
         its_own.into_iter().chain(trouble).chain(mute).chain(clock).collect()
     }
 
-    /// Who keeps others from this host port of this protocol, if anybody does.
+    /// Returns the instance that holds this host port for this protocol, if any.
     pub fn port_holder(&self, number: u16, protocol: Protocol) -> Option<InstanceId> {
         self.ports.get(&number)?.of(protocol)
     }
 
-    /// Books a host port for an instance.
+    /// Allocates a host port to an instance.
     pub fn hold_port(&mut self, number: u16, protocol: Protocol, instance: InstanceId) {
         let holders = self.ports.entry(number).or_default();
         if protocol.has_tcp() {
@@ -308,7 +308,7 @@ impl Node {
         }
     }
 
-    /// Takes a host port of an instance out of the books.
+    /// Frees an instance's host port.
     pub fn release_port(&mut self, number: u16, instance: InstanceId) {
         let Some(PortHolders { tcp, udp }) = self.ports.get(&number).copied() else { return };
         let others = |it: Option<InstanceId>| it.filter(|it| *it != instance);
@@ -318,12 +318,12 @@ impl Node {
         }
     }
 
-    /// What of [`Node::used`] its orphans have.
+    /// Returns the orphans' share of [`Node::used`].
     pub fn used_by_orphans(&self) -> Resources {
         footprints(&self.orphans).fold(Resources::default(), |sum, (_, it)| sum.plus(&it.resources))
     }
 
-    /// Has other orphans, and books what they take in place of what those before took.
+    /// Replaces the orphans and updates the resources and ports allocated to them.
     pub fn set_orphans(&mut self, orphans: OrdMap<InstanceId, Orphan>) {
         let used_by_instances = self.used.minus(&self.used_by_orphans());
         let before = std::mem::replace(&mut self.orphans, orphans);
@@ -334,8 +334,8 @@ impl Node {
         self.hold_ports_of_orphans();
     }
 
-    /// Books the orphans' ports that nobody holds. An instance may have been given one before the orphan was found: it
-    /// cannot start then, and its successor must not be given the same.
+    /// Allocates the orphans' ports that are still free. An instance may have received one before the orphan was found.
+    /// It will fail to start, and its replacement must not get the same port.
     pub fn hold_ports_of_orphans(&mut self) {
         for (orphan, footprint) in footprints(&self.orphans) {
             for (port, protocol) in &footprint.ports {
@@ -346,17 +346,17 @@ impl Node {
         }
     }
 
-    /// Whether it was given up.
+    /// Returns whether it is marked lost.
     pub const fn is_lost(&self) -> bool {
         matches!(self.status, NodeStatus::Lost { .. })
     }
 
-    /// When it was lost; absent: it is not.
+    /// Returns the cluster time at which it was marked lost, if it is.
     pub const fn lost_at(&self) -> Option<Moment> {
         if let NodeStatus::Lost { moment, .. } = self.status { Some(moment) } else { None }
     }
 
-    /// When it was lost, for people; absent: it is not.
+    /// Returns the wall-clock time at which it was marked lost, if it is.
     pub const fn lost_since(&self) -> Option<Timestamp> {
         if let NodeStatus::Lost { since, .. } = self.status { Some(since) } else { None }
     }
@@ -397,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn what_agents_say_of_themselves_is_judged() {
+    fn validates_node_descriptions() {
         assert_eq!(node().objection(), None);
         for address in ["node-1.example.org", "fe80::1%eth0", "under_score"] {
             assert_eq!(NodeDescription { address: address.to_owned(), ..node() }.objection(), None, "{address}");
@@ -424,7 +424,7 @@ mod tests {
             (NodeDescription { versions: attribute("docker", "\u{1b}]0;x\u{7}"), ..node() }, "versions"),
         ];
         for (node, what) in refused {
-            let reason = node.objection().unwrap_or_else(|| panic!("{node:?} is taken"));
+            let reason = node.objection().unwrap_or_else(|| panic!("{node:?} was accepted"));
             assert!(reason.contains(what) && reason.len() < 400, "{reason}");
             assert!(!reason.chars().any(char::is_control), "{reason:?}");
         }

@@ -1,36 +1,36 @@
-//! What is wrong with a node, by kind, so that people and alerts tell it apart.
+//! Kinds of node problems, for display and alerting.
 
 use serde::{Deserialize, Serialize};
 
-/// A kind of thing that is wrong with a node that is there.
+/// A kind of problem on a connected node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum NodeCondition {
-    /// Docker does not answer: nothing new starts, and what runs is seen no more.
+    /// Docker is unresponsive. Nothing can start, and running containers cannot be observed.
     DockerAway,
-    /// Docker's disk is full, or nearly: nothing new starts.
+    /// Docker's disk is full or nearly full. Nothing can start.
     DiskPressure,
-    /// Its agent does not get on: nothing new starts.
+    /// The agent is stuck. Nothing can start.
     AgentStuck,
-    /// Several apps could not be started there: it is tried with care.
+    /// Several apps failed to start there, so placement is limited.
     StartsFail,
-    /// Consul cannot be told: what starts is not found.
+    /// Consul cannot be updated, so new instances are not discoverable.
     ConsulAway,
-    /// Its machine's clock is wrong: times and logs from there are.
+    /// The node's clock is wrong, and so are its timestamps.
     ClockWrong,
 }
 
 impl NodeCondition {
-    /// All of them.
+    /// All conditions.
     pub const ALL: [Self; 6] =
         [Self::DockerAway, Self::DiskPressure, Self::AgentStuck, Self::StartsFail, Self::ConsulAway, Self::ClockWrong];
 
-    /// With these words an agent begins to say that Docker does not answer.
+    /// The prefix of an agent's message that Docker is unresponsive.
     pub const DOCKER_AWAY: &'static str = "Docker does not answer";
 
-    /// With these words an agent begins to say that Docker's disk is full, or nearly.
+    /// The prefix of an agent's message that Docker's disk is full or nearly full.
     pub const DISK_PRESSURE: &'static str = "Docker's disk is";
 
-    /// Which kind it is for which an agent takes no new instances. Agents of every version say it in the same words.
+    /// Classifies an agent's reason for being degraded. Agents of all versions use the same prefixes.
     pub fn of_reason(reason: &str) -> Self {
         if reason.starts_with(Self::DOCKER_AWAY) {
             Self::DockerAway
@@ -41,7 +41,7 @@ impl NodeCondition {
         }
     }
 
-    /// Its name, for people and metrics.
+    /// Returns the name used in the API and metrics.
     pub const fn name(self) -> &'static str {
         match self {
             Self::DockerAway => "docker-away",

@@ -1,34 +1,34 @@
-//! Requests that are carried out once, however often they come.
+//! Idempotency keys.
 
 use super::{DeploymentId, Moment};
 use serde::{Deserialize, Serialize};
 
-/// So long it is remembered that a request was carried out, milliseconds.
+/// How long an idempotency key is retained.
 pub const ONCE_MS: u64 = 24 * 60 * 60 * 1000;
 
-/// So many such requests are remembered; beyond that the oldest are forgotten earlier.
+/// Maximum number of idempotency keys. Beyond it, the oldest are dropped early.
 pub const ONCE_KEPT: usize = 10_000;
 
-/// 128 bits of a sum by which texts are told apart: the texts themselves are not kept.
+/// A 128-bit hash, stored in place of the original text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Sum(pub u64, pub u64);
 
-/// The name that a client gives a request, so that it can send it again without a second thought.
+/// A client's idempotency key, which makes a request safe to retry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Once {
-    /// The name's sum.
+    /// The hash of the key.
     pub key: Sum,
-    /// The sum of what is asked for: another request must not have the same name.
+    /// The hash of the request. A different request must not reuse the key.
     pub body: Sum,
 }
 
-/// What came of a request that is carried out once.
+/// The result of a request with an idempotency key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Answered {
-    /// Which request.
+    /// The request's key.
     pub once: Once,
-    /// The deployment that carries it out.
+    /// The deployment that it started.
     pub deployment: DeploymentId,
-    /// When.
+    /// When it was applied.
     pub at: Moment,
 }

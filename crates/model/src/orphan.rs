@@ -1,80 +1,80 @@
-//! Containers of this cluster that nobody speaks of.
+//! Orphans: containers of this cluster that have no assignment.
 
 use super::{InstanceId, Protocol, Resources, Timestamp};
 use serde::{Deserialize, Serialize};
 
-/// An instance's container that an agent found by its labels, and of which no assignment of its node speaks.
+/// A container that an agent found by its labels but has no assignment for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stranger {
-    /// Whose container it is, by its label.
+    /// The instance, from its label.
     pub instance: InstanceId,
-    /// The app's path, by its label.
+    /// The app's path, from its label.
     pub app: String,
-    /// The name of the node whose agent made it, by its label.
+    /// The node that created it, from its label.
     pub node: String,
-    /// The identity of that agent, by its label; absent on containers of earlier versions.
+    /// The identity of that node's agent. Absent on containers created by older versions.
     pub agent: Option<u64>,
-    /// Whether it runs.
+    /// Whether it is running.
     pub running: bool,
-    /// What it was given; absent where an earlier version made it, or tells of it.
+    /// Its resources and ports. Absent if an older version created or reported it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub footprint: Option<Footprint>,
 }
 
-/// What an instance takes of its node.
+/// The resources and ports that an instance uses.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Footprint {
-    /// Cpu, memory and disk, without volumes.
+    /// CPU, memory and disk, excluding volumes.
     pub resources: Resources,
     /// Host ports.
     pub ports: Vec<(u16, Protocol)>,
 }
 
-/// A container that no assignment covers any more. It is left as it is until somebody has it removed.
+/// A container without an assignment. It is left untouched until a user removes it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Orphan {
-    /// The app's path, as the container's label has it.
+    /// The app's path, from its label.
     pub app: String,
-    /// The name of the node whose agent made it, as its label has it.
+    /// The node that created it, from its label.
     pub made_by: String,
-    /// Whether it runs.
+    /// Whether it is running.
     pub running: bool,
-    /// Why nobody speaks of it.
+    /// Why it has no assignment.
     pub reason: OrphanReason,
     /// When it was found.
     pub since: Timestamp,
-    /// Somebody ordered that it be ended and removed.
+    /// A user has requested its removal.
     pub doomed: bool,
-    /// What is booked for it on its node; absent: it does not run, or nobody knows.
+    /// The resources and ports allocated to it, if it is running and they are known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub footprint: Option<Footprint>,
 }
 
-/// Why no assignment covers a container.
+/// Why a container is an orphan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OrphanReason {
-    /// Its node's own agent made it, and the cluster has no such instance: its app was deleted, or the node forgotten,
-    /// while the agent was away.
+    /// This node created it, but its app or the node was removed while the agent was disconnected.
     Forgotten,
-    /// Another node's agent made it on the same engine, and that node is not one of the cluster's any more.
+    /// Another node on the same Docker daemon created it and has left the cluster.
     NodeGone,
-    /// Another node's agent made it on the same engine, and the cluster has no such instance; that node is lost.
+    /// Another node on the same Docker daemon created it and is lost, and the instance is unknown.
     NodeLost,
-    /// It is younger than the backup from which the cluster was restored.
+    /// It is newer than the backup that the cluster was restored from.
     Unsaved,
 }
 
 impl OrphanReason {
-    /// For people.
+    /// Returns a description for display.
     pub const fn text(self) -> &'static str {
         match self {
             Self::Forgotten => {
-                "the cluster has no such instance: its app was deleted, or its node forgotten, while the agent was away"
+                "the cluster has no such instance: its app or node was removed while the agent was disconnected"
             }
-            Self::NodeGone => "the node whose agent made it is not one of the cluster's any more",
-            Self::NodeLost => "the cluster has no such instance, and the node whose agent made it is lost",
+            Self::NodeGone => "the node that created it is no longer in the cluster",
+            Self::NodeLost => "the cluster has no such instance, and the node that created it is lost",
             Self::Unsaved => {
-                "it is younger than the backup from which the cluster was restored: it is found as before until it is removed"
+                "it is newer than the backup that the cluster was restored from; it stays registered until it is \
+                 removed"
             }
         }
     }

@@ -1,25 +1,24 @@
-//! LIKE and UNLIKE: what users write as regular expressions, compiled by one compiler, within a budget, and once.
+//! Compiles the regular expressions of LIKE and UNLIKE constraints, once and within a budget.
 //!
-//! Who admits a definition and who places its instances ask the same function, [`compile`], and so never differ. A
-//! pattern that cannot be compiled lets no instance on a node, whether it was to be LIKE or UNLIKE.
+//! Admission and placement both use [`compile`], so they always agree. A pattern that fails to compile matches no node,
+//! for LIKE and UNLIKE alike.
 //!
-//! What patterns may cost is bounded for all of a definition together, for each is asked again for every node: so much
-//! to read, and so much to keep and to walk through.
+//! Every pattern runs against every node, so the source size and compiled size are limited per definition.
 
 use regex_lite::{Error, Regex, RegexBuilder};
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
-/// All patterns of a definition have at most so many bytes together: the names of some hundred nodes.
+/// Maximum total source size of a definition's patterns: a few hundred node names.
 pub const TEXT_BYTES_MAX: usize = 4096;
 
-/// All patterns of a definition may take so many bytes when compiled: what so much plain text takes, and as much again.
+/// Maximum total compiled size of a definition's patterns: twice what literal text of the maximum length needs.
 pub const COMPILED_BYTES_MAX: usize = 256 * 1024;
 
-/// What the smallest pattern is counted as.
+/// The minimum size charged per pattern.
 const COMPILED_BYTES_MIN: usize = 1024;
 
-/// Groups in groups, at most so deep: people write no deeper ones, and they are read recursively.
+/// Maximum nesting depth, because parsing is recursive.
 const NEST_MAX: u32 = 32;
 
 /// A pattern, anchored at both ends.
@@ -29,21 +28,21 @@ pub struct Pattern(Regex);
 /// Why a pattern cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unusable {
-    /// It is no regular expression, or has something that is not available, such as look-around.
+    /// It is not a valid regular expression, or uses an unsupported feature such as look-around.
     #[error("'{text}' is not a valid regular expression: {why}")]
     Invalid {
         /// The pattern.
         text: String,
-        /// What is wrong with it.
+        /// The parser's error message.
         why: String,
     },
-    /// With it the definition's patterns are too long.
-    #[error("the expressions of all LIKE and UNLIKE together must not have more than {TEXT_BYTES_MAX} bytes")]
+    /// The definition's patterns exceed the source size limit.
+    #[error("the LIKE and UNLIKE expressions must not exceed {TEXT_BYTES_MAX} bytes in total")]
     TooLong,
-    /// With it the definition's patterns take too much.
+    /// The definition's patterns exceed the compiled size limit.
     #[error(
-        "'{text}' is not a valid regular expression: it repeats too much, or those of all LIKE and UNLIKE together do; \
-         compiled, they must not take more than {COMPILED_BYTES_MAX} bytes"
+        "'{text}' is not a valid regular expression: it has too many repetitions; all LIKE and UNLIKE expressions \
+         together must compile to at most {COMPILED_BYTES_MAX} bytes"
     )]
     TooLarge {
         /// The pattern.
@@ -51,35 +50,36 @@ pub enum Unusable {
     },
 }
 
-/// What constraints compile to, each in its place; none for one without a pattern.
+/// The compiled pattern of each constraint, or `None` for a constraint without one.
 pub type Compiled = Vec<Option<Result<Pattern, Unusable>>>;
 
-/// Compiles the patterns of a definition's constraints, each in its place.
+/// Compiles the patterns of a definition's constraints, in order.
 pub fn compile<'a>(patterns: impl Iterator<Item = Option<&'a str>>) -> Compiled {
     let mut budget = Budget { text: TEXT_BYTES_MAX, compiled: COMPILED_BYTES_MAX };
     patterns.map(|it| it.map(|text| budget.compile(text))).collect()
 }
 
 impl Pattern {
-    /// Whether it describes the value, the whole of it.
+    /// Returns whether it matches the whole value.
     pub fn matches(&self, value: &str) -> bool {
         self.0.is_match(value)
     }
 }
 
-/// What people search for in what containers wrote.
+/// A log search expression.
 #[derive(Clone, Debug)]
 pub struct Search {
-    /// Plain words are looked for as such, which is some ten times as fast.
+    /// Set for literal text, since a substring search is about ten times faster.
     word: Option<String>,
     regex: Regex,
 }
 
 impl Search {
-    /// Compiles a regular expression, within the bounds of a definition's.
+    /// Compiles a regular expression with the same limits as constraints.
     ///
     /// # Errors
-    /// It is none, or takes too much.
+    ///
+    /// Fails if it is invalid or too large.
     pub fn new(text: &str) -> Result<Self, Unusable> {
         if text.len() > TEXT_BYTES_MAX {
             return Err(Unusable::TooLong);
@@ -95,21 +95,21 @@ impl Search {
         }
     }
 
-    /// Whether it is found in a line.
+    /// Returns whether it matches anywhere in `line`.
     pub fn is_in(&self, line: &str) -> bool {
         self.word.as_ref().map_or_else(|| self.regex.is_match(line), |it| line.contains(it.as_str()))
     }
 }
 
-/// What the patterns of a definition may still take.
+/// The remaining budget for a definition's patterns.
 struct Budget {
     text: usize,
     compiled: usize,
 }
 
 impl Budget {
-    /// Compiles one more. What it takes is found out by doubling its limit, which makes no more than twice the work,
-    /// and is counted as the limit that was enough.
+    /// Compiles a pattern, doubling the size limit until it fits and charging that limit. This at most doubles the
+    /// work.
     fn compile(&mut self, text: &str) -> Result<Pattern, Unusable> {
         let Some(left) = self.text.checked_sub(text.len()) else {
             self.text = 0;
@@ -127,14 +127,14 @@ impl Budget {
             }
             limit *= 2;
         }
-        // Nor does anything behind it make work for nothing.
+        // Skip the work of compiling later patterns.
         self.compiled = 0;
         Err(Unusable::TooLarge { text: text.to_owned() })
     }
 }
 
-/// Whether a text is a regular expression: by itself, so that nothing in it reaches out of the group that it is put
-/// in, and in that group. Nothing fits into no room; what is wrong besides that is wrong with the text.
+/// Checks a pattern's syntax. Callers check it both alone, so that it cannot escape its enclosing group, and anchored.
+/// A size limit of 0 always fails, so any other error is a syntax error.
 fn check(text: &str) -> Result<(), Error> {
     let no_room = build("", NEST_MAX, 0).err();
     match build(text, NEST_MAX + 2, 0) {
@@ -147,19 +147,19 @@ fn build(text: &str, nest: u32, bytes: usize) -> Result<Regex, Error> {
     RegexBuilder::new(text).nest_limit(nest).size_limit(bytes).build()
 }
 
-/// The patterns of a version, compiled when they are first asked for. A copy shares them.
+/// A version's patterns, compiled on first use and shared between clones.
 #[derive(Clone, Default)]
 pub struct Patterns(Arc<OnceLock<Compiled>>);
 
 impl Patterns {
-    /// What the version's constraints compile to. They must be the same at every call.
+    /// Returns the compiled patterns. The input must be the same on every call.
     pub fn of<'a>(&self, patterns: impl Iterator<Item = Option<&'a str>>) -> &Compiled {
         self.0.get_or_init(|| compile(patterns))
     }
 }
 
 impl PartialEq for Patterns {
-    /// They follow from what stands beside them, and make no difference.
+    /// This is only a cache, so all values are equal.
     fn eq(&self, _: &Self) -> bool {
         true
     }
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pattern_describes_the_whole_value() {
+    fn pattern_matches_whole_value() {
         for (text, value, expect) in [
             ("n[12]", "n1", true),
             ("n[12]", "n12", false),
@@ -203,16 +203,16 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_expression_by_itself_is_refused() {
+    fn rejects_invalid_and_group_escaping_patterns() {
         for text in ["(", "a)|(?:b", "a(?=b)", "(a)\\1", "*", "[", "(?x)a#", &"(".repeat(99), "\\p{L}"] {
             assert!(matches!(one(text), Err(Unusable::Invalid { .. })), "{text}: {:?}", one(text));
         }
     }
 
     #[test]
-    fn the_patterns_of_a_definition_share_a_budget() {
+    fn patterns_share_a_budget() {
         let fits = |texts: &[&str]| like(texts).iter().flatten().filter(|it| it.is_ok()).count();
-        // The names of as many nodes as fit into the text.
+        // As many node names as fit in the size limit.
         let names: Vec<String> = (0..160).map(|n| format!("node-{n:03}.dc1.example.org")).collect();
         assert_eq!(fits(&[&names.join("|")]), 1, "{} bytes", names.join("|").len());
         assert_eq!(fits(&["[a-z]+-[0-9]+"; 100]), 100);
@@ -220,12 +220,12 @@ mod tests {
             assert_eq!(one(text).err(), Some(Unusable::TooLarge { text: text.to_owned() }));
         }
         assert_eq!(one(&"a".repeat(TEXT_BYTES_MAX + 1)).err(), Some(Unusable::TooLong));
-        assert!(fits(&["\\w{500}"; 500]) < 20, "those that come last have nothing left");
+        assert!(fits(&["\\w{500}"; 500]) < 20, "later patterns have no budget left");
         assert_eq!(like(&["\\w{100000}", "a"])[1].as_ref().map(Result::is_err), Some(true));
     }
 
     #[test]
-    fn a_search_finds_words_and_expressions_anywhere_in_a_line() {
+    fn search_matches_anywhere_in_line() {
         for (text, line, expect) in [
             ("error", "an error occurred", true),
             ("error", "an Error occurred", false),

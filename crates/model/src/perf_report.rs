@@ -1,26 +1,26 @@
-//! What comparisons of builds have shown, kept so that it can be looked at over time.
+//! Performance reports, retained to show trends.
 
 use super::{Provenance, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// So many reports of each app are kept; the oldest are forgotten first.
+/// Number of reports retained per app. The oldest are dropped first.
 pub const PERF_REPORTS_KEPT: usize = 100;
 
-/// So many there are of all apps together.
+/// Maximum number of reports across all apps.
 pub const PERF_REPORTS_MAX: usize = 2_000;
 
-/// What is in a report has no more bytes, packed.
+/// Maximum encoded size of a report.
 pub const PERF_REPORT_BYTES_MAX: usize = 16 << 10;
 
-/// What a comparison of a build with the one before has shown.
+/// The result of comparing a build's performance with the previous build.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PerfReport {
-    /// The commit and the build that was judged.
+    /// The commit and build that were measured.
     pub provenance: Arc<Provenance>,
-    /// When it was told.
+    /// When it was submitted.
     pub at: Timestamp,
-    /// Metrics and verdict, as the API packs them. Nothing is decided by it.
+    /// The metrics and verdict, encoded by the API. Opaque to this crate.
     #[serde(with = "serde_bytes")]
     pub content: Vec<u8>,
 }

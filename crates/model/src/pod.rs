@@ -1,13 +1,13 @@
-//! Pods: several containers that live and die together, in one network namespace.
+//! Pods: containers that start and stop together and share a network namespace.
 
 use super::{Fetch, Resources};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// What makes an instance a pod: its containers, and what they share.
+/// A pod's containers and shared volumes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pod {
-    /// The containers, in the user's order; at least one.
+    /// The containers in definition order. Never empty.
     pub containers: Vec<PodContainer>,
     /// Directories that they share.
     pub volumes: Vec<PodVolume>,
@@ -20,39 +20,39 @@ pub struct PodContainer {
     pub name: String,
     /// Image reference; empty for [`super::Settings::command_image`].
     pub image: String,
-    /// Pull before every start, also when the node has the image.
+    /// Pull before every start, even if the node has the image.
     pub force_pull: bool,
-    /// What is run; the image's own if absent.
+    /// The command. Defaults to the image's.
     pub command: Option<PodCommand>,
-    /// What it takes of its node.
+    /// Its resources.
     pub resources: Resources,
-    /// Environment; wins over the pod's.
+    /// Environment variables. They override the pod's.
     pub env: BTreeMap<String, String>,
-    /// Variables that are secrets, as [`super::RunSpec::secret_env`].
+    /// Variables that hold secrets. See [`super::RunSpec::secret_env`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub secret_env: BTreeMap<String, String>,
     /// The user its process runs as; the pod's if absent.
     pub user: Option<String>,
-    /// How many of [`super::RunSpec::ports`] are its endpoints: those behind the ones of the containers before it.
+    /// The number of its endpoints in [`super::RunSpec::ports`], which lists them in container order.
     pub n_endpoints: u32,
-    /// Which volumes it sees.
+    /// Its volume mounts.
     pub mounts: Vec<Mount>,
-    /// Files that are there before its process starts.
+    /// Files to download before the process starts.
     pub fetch: Vec<Fetch>,
     /// Labels of the container.
     pub labels: BTreeMap<String, String>,
-    /// From the polite to the hard stop signal; the cluster's default if absent.
+    /// The time between the stop signal and SIGKILL. Defaults to the cluster setting.
     pub kill_grace_ms: Option<u64>,
     /// Whether the process gets a terminal.
     pub tty: bool,
 }
 
-/// What a pod's container runs.
+/// The command of a pod's container.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PodCommand {
-    /// By `/bin/sh -c`, in place of the image's entrypoint.
+    /// Run by `/bin/sh -c` in place of the image's entrypoint.
     Shell(String),
-    /// As the image's command; in place of its entrypoint as well where `override_entrypoint` says so.
+    /// Replaces the image's command and, with `override_entrypoint`, its entrypoint.
     Argv {
         /// Program and arguments.
         argv: Vec<String>,
@@ -61,25 +61,25 @@ pub enum PodCommand {
     },
 }
 
-/// What a pod's containers may mount: a directory that they share, or a secret.
+/// A shared directory or secret that a pod's containers can mount.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PodVolume {
     /// Its name, unique in the pod.
     pub name: String,
-    /// The directory of the node; absent for one that lives as long as the instance.
+    /// The directory on the node, or `None` for an ephemeral volume.
     pub host_path: Option<String>,
-    /// It is a file with this one of [`super::RunSpec::secrets`].
+    /// Makes it a file with this entry of [`super::RunSpec::secrets`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
 }
 
-/// A volume as one container sees it.
+/// A volume mount in one container.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mount {
     /// The volume's name.
     pub volume: String,
-    /// Path inside.
+    /// The path in the container.
     pub path: String,
-    /// Whether the container may only read.
+    /// Whether the mount is read-only.
     pub read_only: bool,
 }

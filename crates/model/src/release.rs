@@ -1,16 +1,16 @@
-//! Releases: what a build made, kept under a name by which it is brought to one environment after the other.
+//! Releases: named build results that are promoted from one environment to the next.
 
 use super::{Provenance, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// So many releases of each project are kept; the oldest are forgotten first.
+/// Number of releases retained per project. The oldest are dropped first.
 pub const RELEASES_KEPT: usize = 100;
 
-/// So many there are of all projects together.
+/// Maximum number of releases across all projects.
 pub const RELEASES_MAX: usize = 1_000;
 
-/// What a release says of itself has no more bytes, packed.
+/// Maximum encoded size of a release.
 pub const RELEASE_BYTES_MAX: usize = 128 << 10;
 
 /// A release of a project.
@@ -20,11 +20,11 @@ pub struct Release {
     pub name: String,
     /// The commit and the build.
     pub provenance: Arc<Provenance>,
-    /// When it was made.
+    /// When it was created.
     pub at: Timestamp,
-    /// When its commit was, by the clock of whoever made that; 0: nobody says it.
+    /// The commit time, by the committer's clock, or 0 if unknown.
     pub committed_at: Timestamp,
-    /// App file, images and notes, as the API packs them. Nothing is decided by it.
+    /// The app file, images and notes, encoded by the API. Opaque to this crate.
     #[serde(with = "serde_bytes")]
     pub content: Vec<u8>,
 }

@@ -90,7 +90,7 @@ impl ReleaseCommand {
         Some(AppSpec { id, instances: 1, run: self.container(&app.run).into(), policy: policy.into() })
     }
 
-    /// Returns the app's container with this command, and without what only the app's own instances may have.
+    /// Returns the app's run spec with this command, minus the settings that only the app's own instances may have.
     pub fn container(&self, app: &RunSpec) -> RunSpec {
         let mut run = RunSpec { cmd: None, args: Vec::new(), ports: Vec::new(), require_ports: false, ..app.clone() };
         run.parameters.retain(|(key, _)| !APP_ONLY_PARAMETERS.contains(&key.as_str()));

@@ -1,8 +1,8 @@
-//! Whole-number amounts of what a node has and an instance takes.
+//! Resource quantities.
 
 use serde::{Deserialize, Serialize};
 
-/// An amount of cpu, memory and disk. Whole numbers only: floats end at the API's edge.
+/// An amount of CPU, memory and disk. The API converts floats to these integers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Resources {
     /// Thousandths of a core.
@@ -21,7 +21,7 @@ impl Resources {
             && self.disk_bytes >= wanted.disk_bytes
     }
 
-    /// The sum of both.
+    /// Returns the saturating sum.
     #[must_use]
     pub const fn plus(&self, other: &Self) -> Self {
         Self {
@@ -31,7 +31,7 @@ impl Resources {
         }
     }
 
-    /// This amount, but of nothing more than `limit` has.
+    /// Returns this amount clamped to `limit`.
     #[must_use]
     pub fn at_most(&self, limit: &Self) -> Self {
         Self {
@@ -41,7 +41,7 @@ impl Resources {
         }
     }
 
-    /// What is left of this amount after `other` was taken; never below zero.
+    /// Returns the saturating difference.
     #[must_use]
     pub const fn minus(&self, other: &Self) -> Self {
         Self {

@@ -1,14 +1,15 @@
-//! Agents whose certificates are refused, though they are good for longer.
+//! Revoked agent certificates.
 //!
-//! An agent's certificate says since which entry of the log it is taken in, and keeps that when it is renewed. To revoke is
-//! to refuse all from before an entry: whoever is invited anew has a later one. What ran out anyway is not remembered.
+//! A certificate records the log index at which its agent was admitted, and keeps it on renewal. A revocation rejects
+//! all certificates from before an index, and an agent that rejoins gets a later one. Revocations are dropped once the
+//! certificates have expired.
 
 use super::Moment;
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
-/// A revocation is remembered for so long, milliseconds: twice the life of a certificate, since a member that was cut off
-/// may have renewed one meanwhile.
+/// How long a revocation is retained: twice the certificate lifetime, because a partitioned server may have renewed
+/// one.
 pub const REVOKED_FOR_MS: u64 = 60 * 24 * 3_600_000;
 
 /// The agents whose certificates were revoked, by identity.
@@ -18,13 +19,13 @@ pub struct Revoked(OrdMap<u64, Revocation>);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Revocation {
-    /// Whoever is taken in since an earlier entry is refused.
+    /// Certificates with an earlier admission index are rejected.
     entry: u64,
     moment: Moment,
 }
 
 impl Revoked {
-    /// Refuses what an agent was given before this entry.
+    /// Revokes an agent's certificates from before `entry`.
     pub fn add(&mut self, agent: u64, entry: u64, now: Moment) {
         let is_over = |it: &Revocation| now.since_ms(it.moment) >= REVOKED_FOR_MS;
         let over: Vec<u64> = self.0.iter().filter(|it| is_over(it.1)).map(|it| *it.0).collect();
@@ -34,7 +35,7 @@ impl Revoked {
         self.0.insert(agent, Revocation { entry, moment: now });
     }
 
-    /// Whether an agent is refused that is taken in since this entry.
+    /// Returns whether a certificate with admission index `since` is revoked.
     pub fn has(&self, agent: u64, since: u64) -> bool {
         self.0.get(&agent).is_some_and(|it| since < it.entry)
     }
@@ -45,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_older_is_refused_until_it_has_run_out_anyway() {
+    fn rejects_older_certificates_until_revocation_expires() {
         let mut revoked = Revoked::default();
         revoked.add(7, 100, Moment(5));
         assert!(revoked.has(7, 0) && revoked.has(7, 99));

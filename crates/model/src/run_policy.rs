@@ -1,35 +1,35 @@
-//! Run policies: what apps in a part of the cluster may ask for, and how much they may take together.
+//! Run policies: rules and quotas for the apps under a path.
 //!
-//! What a node lets its containers have is said by the node's own operator ([`Grants`]); this is said by an admin, for a
-//! group, wherever its apps run. Both hold.
+//! An admin sets a policy for a group, and it applies on every node. Each node's operator separately sets its
+//! [`Grants`]. An app must satisfy both.
 
 use super::{Grants, HostVolume, Network, Resources, RunSpec, Volume, registry_of};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// So many groups have a run policy at most.
+/// Maximum number of run policies.
 pub const RUN_POLICIES_MAX: usize = 1_000;
 
-/// What an admin allows apps of a group, in it and in groups in it. What is absent allows everything.
+/// The rules for the apps in a group and its subgroups. An absent rule allows everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunPolicy {
     /// The registries that images may come from, such as `registry.example:5000`.
     pub registries: Option<BTreeSet<String>>,
-    /// An image must be known by its digest: named by it, or looked up when the app was accepted.
+    /// Requires a digest for every image, given in its name or resolved when the app is accepted.
     pub digests: bool,
-    /// What containers may be attached to: `host`, `bridge`, and Docker's networks by name.
+    /// The allowed networks: `host`, `bridge` or a Docker network name.
     pub networks: Option<BTreeSet<String>>,
-    /// Which of Docker's options that reach beyond a container apps may have.
+    /// The allowed privileged Docker options.
     pub parameters: Option<Grants>,
-    /// An app must name a user to run as, and another one than root.
+    /// Requires an explicit non-root user.
     pub no_root: bool,
-    /// The directories of nodes below which volumes may lie.
+    /// The host directories under which volumes may be mounted.
     pub host_volumes: Option<BTreeSet<String>>,
-    /// How much all apps may take together.
+    /// The limits for all apps together.
     pub quota: Quota,
 }
 
-/// How much apps may take together, as they are defined: an update may have more instances for a while.
+/// Limits on the total resources in app definitions. Rolling updates may exceed them temporarily.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Quota {
     /// Instances.
@@ -40,28 +40,28 @@ pub struct Quota {
     pub memory_bytes: Option<u64>,
     /// Bytes of disk.
     pub disk_bytes: Option<u64>,
-    /// Environments of each person there. It is checked when one is made, and says nothing of apps.
+    /// Environments per user. Checked when one is created.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub environments_each: Option<u64>,
 }
 
-/// What apps take together, as they are defined.
+/// The total resources in app definitions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Share {
     /// Instances.
     pub instances: u64,
-    /// What all of them take.
+    /// The resources of all instances.
     pub resources: Resources,
 }
 
-/// How to read what somebody takes of a limit.
+/// Extracts the amount that a limit applies to.
 pub type Amount = fn(&Share) -> u64;
 
-/// A rule that an app breaks, by its name in the API, and how.
+/// A violated rule: its API name and a message.
 pub type Breach = (&'static str, String);
 
 impl Share {
-    /// That of an app with so many instances.
+    /// Returns the usage of an app with this many instances.
     pub const fn of(instances: u32, each: &Resources) -> Self {
         let n = instances as u64;
         let resources = Resources {
@@ -72,7 +72,7 @@ impl Share {
         Self { instances: n, resources }
     }
 
-    /// Both together.
+    /// Returns the sum.
     #[must_use]
     pub const fn plus(&self, other: &Self) -> Self {
         Self { instances: self.instances + other.instances, resources: self.resources.plus(&other.resources) }
@@ -80,12 +80,12 @@ impl Share {
 }
 
 impl Quota {
-    /// Whether it limits nothing that apps take.
+    /// Returns whether it sets no limits on apps.
     pub fn is_none(&self) -> bool {
         Self { environments_each: None, ..*self } == Self::default()
     }
 
-    /// Each limit with its name in the API, what divides it into the API's unit, and how to read its amount.
+    /// Returns each limit's API name, value and accessor.
     fn limits(&self) -> [(&'static str, Option<u64>, Amount); 4] {
         [
             ("instances", self.instances, |it| it.instances),
@@ -95,8 +95,8 @@ impl Quota {
         ]
     }
 
-    /// The limits that are exceeded by what there would be, and were not already by as much: who takes less is never in
-    /// the wrong. Each with its name, itself, and how to read what somebody takes of it.
+    /// Returns the name, value and accessor of each limit that `after` exceeds. Usage that does not increase never
+    /// counts as exceeding a limit.
     pub fn exceeded(&self, before: &Share, after: &Share) -> Vec<(&'static str, u64, Amount)> {
         let limits = self.limits().into_iter().filter_map(|(name, limit, amount)| Some((name, limit?, amount)));
         limits.filter(|(_, limit, amount)| amount(after) > *limit && amount(after) > amount(before)).collect()
@@ -104,19 +104,19 @@ impl Quota {
 }
 
 impl RunPolicy {
-    /// The rules that an app breaks by what is in its containers.
+    /// Returns the rules that a run spec violates.
     pub fn breaches(&self, run: &RunSpec) -> Vec<Breach> {
         let mut found = Vec::new();
         let images = images_of(run);
         if let Some(allowed) = &self.registries {
             for image in images.iter().filter(|it| !allowed.contains(registry_of(it))) {
                 let registry = registry_of(image);
-                found.push(("registries", format!("image '{image}' is of {registry}; {}", only(allowed))));
+                found.push(("registries", format!("image '{image}' is from {registry}; {}", only(allowed))));
             }
         }
         if self.digests {
             for image in images.iter().filter(|it| !it.contains('@') && !run.pinned(it).contains('@')) {
-                found.push(("digests", format!("image '{image}' has no digest, and no registry told it")));
+                found.push(("digests", format!("image '{image}' has no digest, and none could be resolved from its registry")));
             }
         }
         let network = match &run.network {
@@ -125,15 +125,15 @@ impl RunPolicy {
             Network::Container { name, .. } => name,
         };
         if let Some(allowed) = self.networks.as_ref().filter(|it| !it.contains(network)) {
-            found.push(("networks", format!("it is on the network '{network}'; {}", only(allowed))));
+            found.push(("networks", format!("it uses the network '{network}'; {}", only(allowed))));
         }
         if let Some(allowed) = &self.parameters {
             for ask in run.asks().filter(|it| !it.is("network", "host") && !allowed.cover(it)) {
-                found.push(("parameters", format!("it asks for {ask}; {}", only(&allowed.0))));
+                found.push(("parameters", format!("it requests {ask}; {}", only(&allowed.0))));
             }
         }
         if self.no_root {
-            // Docker's option of that name wins over the app's own field.
+            // Docker's `user` option overrides the app's field.
             let option = run.parameters.iter().rev().find(|it| it.0 == "user").map(|it| &it.1);
             let own = option.or(run.user.as_ref());
             let mut users: Vec<Option<&String>> = vec![own];
@@ -141,19 +141,19 @@ impl RunPolicy {
                 users = pod.containers.iter().map(|it| it.user.as_ref().or(own)).collect();
             }
             if users.into_iter().any(|it| may_be_root(it.map(String::as_str))) {
-                found.push(("noRoot", "it may run as root: name another 'user'".to_owned()));
+                found.push(("noRoot", "it may run as root: set 'user' to a non-root user".to_owned()));
             }
         }
         if let Some(allowed) = &self.host_volumes {
             for path in host_paths(run).filter(|path| !allowed.iter().any(|it| is_below(it, path))) {
-                found.push(("hostVolumes", format!("it has '{path}' of its node; {}", only(allowed))));
+                found.push(("hostVolumes", format!("it mounts the host path '{path}'; {}", only(allowed))));
             }
         }
         found
     }
 }
 
-/// All images of an app or a pod that have a name.
+/// Returns all explicit images of an app or pod.
 fn images_of(run: &RunSpec) -> Vec<&str> {
     let pod = run.pod.iter().flat_map(|it| &it.containers).map(|it| it.image.as_str());
     std::iter::once(run.image.as_str()).chain(pod).filter(|it| !it.is_empty()).collect()
@@ -167,13 +167,13 @@ fn host_paths(run: &RunSpec) -> impl Iterator<Item = &str> {
     own.chain(run.pod.iter().flat_map(|it| &it.volumes).filter_map(|it| it.host_path.as_deref()))
 }
 
-/// Whether a container of this user can be root's. Without one the image says it, which nobody here has seen.
+/// Returns whether this user may be root. Without a user, the image decides, which is unknown here.
 fn may_be_root(user: Option<&str>) -> bool {
     let Some(name) = user.and_then(|it| it.split(':').next()) else { return true };
     name.is_empty() || name == "root" || name.parse() == Ok(0_i64)
 }
 
-/// Whether a path is a directory, or in it; none that goes up is.
+/// Returns whether `path` is at or under `directory`. Paths with `..` never are.
 fn is_below(directory: &str, path: &str) -> bool {
     let parts = |it: &'_ str| it.split('/').filter(|it| !it.is_empty() && *it != ".").map(str::to_owned).collect();
     let (directory, path): (Vec<String>, Vec<String>) = (parts(directory), parts(path));
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn each_rule_names_what_breaks_it() {
+    fn reports_each_violated_rule() {
         let run = RunSpec {
             image: "busybox:1".to_owned(),
             user: Some("0:0".to_owned()),
@@ -222,7 +222,7 @@ mod tests {
         };
         let rules: Vec<&str> = strict.breaches(&run).iter().map(|it| it.0).collect();
         assert_eq!(rules, ["registries", "digests", "networks", "parameters", "noRoot", "hostVolumes"]);
-        assert_eq!(RunPolicy::default().breaches(&run), [], "what is absent allows everything");
+        assert_eq!(RunPolicy::default().breaches(&run), [], "an absent rule allows everything");
         let kind = RunPolicy {
             registries: Some(set(&[DOCKER_HUB])),
             networks: Some(set(&["host"])),
@@ -235,11 +235,11 @@ mod tests {
         let no_root = RunPolicy { no_root: true, ..RunPolicy::default() };
         assert_eq!(no_root.breaches(&nobody), []);
         let by_option = RunSpec { parameters: vec![("user".to_owned(), "0".to_owned())], ..nobody };
-        assert_eq!(no_root.breaches(&by_option).len(), 1, "there is no way round it");
+        assert_eq!(no_root.breaches(&by_option).len(), 1, "the Docker option must not bypass the rule");
     }
 
     #[test]
-    fn a_user_is_root_by_name_by_number_and_unsaid() {
+    fn detects_root_by_name_id_or_default() {
         for (user, expect) in [
             (None, true),
             (Some("root"), true),
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_has_what_is_in_it_and_not_its_neighbours() {
+    fn directory_contains_children_but_not_siblings() {
         for (path, expect) in [
             ("/srv/pay", true),
             ("/srv/pay/", true),
@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn who_takes_less_is_never_in_the_wrong() {
+    fn reducing_usage_never_violates_quota() {
         let quota = Quota { instances: Some(5), memory_bytes: Some(100), ..Quota::default() };
         let share = |instances, memory_bytes| {
             let resources = Resources { memory_bytes, ..Resources::default() };

@@ -1,6 +1,6 @@
-//! Secrets: values that apps have, and that nobody reads.
+//! Secrets: values that apps can use but users cannot read.
 //!
-//! The cluster knows them sealed. Who seals and who opens them has the keys, which are in no log and no snapshot.
+//! The state holds only encrypted values. The keys are never in the log or a snapshot.
 
 use super::{AppId, PathId, RunSpec, Version};
 use imbl::OrdMap;
@@ -8,33 +8,32 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
 
-/// A value has at most so many bytes: ten times a certificate with its key and its chain.
+/// Maximum size of a value: ten times a certificate with its key and chain.
 pub const SECRET_BYTES_MAX: usize = 64 << 10;
 
-/// So many secrets there are at once.
+/// Maximum number of secrets.
 pub const SECRETS_MAX: usize = 10_000;
 
-/// All sealed values have at most so many bytes together: each member has them in memory, and each snapshot.
+/// Maximum total size of encrypted values. Every server's memory and every snapshot holds them all.
 pub const SEALED_BYTES_MAX: usize = 32 << 20;
 
-/// So many of a secret's values are kept, besides those that apps still have.
+/// Values retained per secret, in addition to those in use.
 pub const SECRET_VERSIONS_KEPT: usize = 5;
 
-/// An app has at most so many: they travel to its agent together.
+/// Maximum secrets per app. They are sent to the agent in one message.
 pub const SECRETS_OF_APP_MAX: usize = 64;
 
-/// A value in clear. It has no way into a log, a file or an answer by accident: it says nothing of itself, and is not
-/// serialized but where somebody names the function that does it.
+/// A plaintext secret. To prevent leaks, `Debug` hides it and it does not implement `Serialize`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Clear(Arc<[u8]>);
 
 impl Clear {
-    /// Takes a value.
+    /// Wraps a value.
     pub fn new(value: impl Into<Arc<[u8]>>) -> Self {
         Self(value.into())
     }
 
-    /// The value itself: for who seals it, and for who gives it to a container.
+    /// Returns the value, to encrypt it or pass it to a container.
     pub fn expose(&self) -> &[u8] {
         &self.0
     }
@@ -42,22 +41,22 @@ impl Clear {
 
 impl fmt::Debug for Clear {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Clear(..)")
+        f.write_str("Plaintext(..)")
     }
 }
 
-/// A value that only members can open.
+/// An encrypted secret, which only servers can decrypt.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Sealed(#[serde(with = "serde_bytes")] Vec<u8>);
 
 impl Sealed {
-    /// Takes what a key has made of a value.
+    /// Wraps encrypted bytes.
     pub const fn new(bytes: Vec<u8>) -> Self {
         Self(bytes)
     }
 
-    /// What a key can open.
+    /// Returns the encrypted bytes.
     pub fn as_bytes(&self) -> &[u8] {
         &self.0
     }
@@ -65,30 +64,30 @@ impl Sealed {
 
 impl fmt::Debug for Sealed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Sealed({} bytes)", self.0.len())
+        write!(f, "Ciphertext({} bytes)", self.0.len())
     }
 }
 
 /// A secret with its values.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Secret {
-    /// Its path. Who may have it is said by that: see [`Secret::is_for`].
+    /// Its path, which determines the apps that may use it. See [`Secret::is_for`].
     pub path: PathId,
-    /// Its values by when they were set; at least one.
+    /// Its values by version. Never empty.
     pub values: OrdMap<Version, Arc<SecretValue>>,
 }
 
 /// One value of a secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SecretValue {
-    /// The value.
+    /// The encrypted value.
     pub sealed: Sealed,
-    /// Who has set it.
+    /// The user who set it.
     pub by: String,
 }
 
 impl Secret {
-    /// Whether apps of this path may have a secret: those in its group, at any depth.
+    /// Returns whether an app may use a secret: it must be in the secret's group or below.
     pub fn is_for(secret: &PathId, app: &AppId) -> bool {
         secret.parent().covers(app.as_str())
     }
@@ -98,14 +97,14 @@ impl Secret {
         self.values.get_max().map(|it| it.0).unwrap_or_default()
     }
 
-    /// The value that the instances of an [`super::AppVersion::run`] have: what there was when that was accepted. So all of
-    /// them have the same, also those that start later, and who goes back has the value from before.
+    /// Returns the value that was current when an [`super::AppVersion::run`] was accepted. All its instances thus get
+    /// the same value, and a rollback restores the old one.
     pub fn at(&self, run: Version) -> Option<(Version, &SecretValue)> {
         let value = self.values.get_prev(&run).or_else(|| self.values.iter().next());
         value.map(|(version, it)| (*version, &**it))
     }
 
-    /// So many bytes its values take.
+    /// Returns the total size of its values.
     pub fn bytes(&self) -> usize {
         self.values.values().map(|it| it.sealed.0.len()).sum()
     }
@@ -126,15 +125,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_in_clear_says_nothing_of_itself() {
+    fn debug_hides_plaintext() {
         let clear = Clear::new(*b"correct horse");
         let told = format!("{clear:?} {:#?}", Some(&clear));
         assert!(!told.contains("horse") && !told.contains("99"), "{told}");
-        assert_eq!(format!("{:?}", Sealed::new(vec![99; 7])), "Sealed(7 bytes)");
+        assert_eq!(format!("{:?}", Sealed::new(vec![99; 7])), "Ciphertext(7 bytes)");
     }
 
     #[test]
-    fn a_secret_is_for_the_apps_of_its_group_and_of_those_in_it() {
+    fn secret_is_scoped_to_its_group_and_subgroups() {
         for (secret, app, expect) in [
             ("/pay/db", "/pay/api", true),
             ("/pay/db", "/pay/eu/api", true),

@@ -1,46 +1,45 @@
-//! What an operator sets for the whole cluster. Part of the replicated state: every member decides alike.
+//! Cluster-wide settings. They are replicated so that all servers make the same decisions.
 
 use super::PortRange;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// What an operator sets for the whole cluster; the leader's configuration, as of its election.
+/// Cluster-wide settings, taken from the leader's configuration when it is elected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Settings {
-    /// A deployment that makes no progress for so long has failed, milliseconds; 0: never. The label
-    /// `EKIDEN_DEPLOYMENT_DEADLINE` (seconds) of a changed app wins.
+    /// A deployment fails after this many milliseconds without progress. 0 disables the deadline. The app label
+    /// `EKIDEN_DEPLOYMENT_DEADLINE` (seconds) overrides it.
     pub deployment_deadline_ms: u64,
-    /// A new instance counts only when it has lived, healthy and ready, for so long, milliseconds. The label
-    /// `EKIDEN_MIN_LIVE` (seconds) of an app wins.
+    /// How long a new instance must stay healthy and ready before it counts, in milliseconds. The app label
+    /// `EKIDEN_MIN_LIVE` (seconds) overrides it.
     pub min_live_ms: u64,
-    /// An instance that serves leaves discovery after so many failures of a health check in a row. The label
-    /// `EKIDEN_LEAVE_AFTER` of an app wins.
+    /// Consecutive health check failures after which an instance is deregistered. The app label `EKIDEN_LEAVE_AFTER`
+    /// overrides it.
     pub leave_after: u32,
-    /// A failed deployment is rolled back. The label `EKIDEN_DEPLOYMENT_ROLLBACK` of a changed app wins.
+    /// Roll back failed deployments. The app label `EKIDEN_DEPLOYMENT_ROLLBACK` overrides it.
     pub deployment_rollback: bool,
-    /// What a failed deployment was rolled back to is pinned: whoever brings the same again is told, and has to unpin it.
+    /// Pin apps after an automatic rollback, so that redeploying requires an explicit unpin.
     pub deployment_pin: bool,
-    /// A change of labels, constraints, health checks and other policy replaces the instances, as Marathon does.
+    /// Replace instances when labels, constraints, health checks or other policy change, as Marathon does.
     pub restart_on_policy_change: bool,
-    /// An instance that is not running so long after its launch, or after its agent's last news of it, is replaced,
-    /// milliseconds; Marathon's `task_launch_timeout`.
+    /// An instance is replaced if it is not running this many milliseconds after its launch or last progress report;
+    /// Marathon's `task_launch_timeout`.
     pub launch_timeout_ms: u64,
-    /// So many deployments may be under way at once; Marathon's `max_running_deployments`.
+    /// Maximum number of active deployments; Marathon's `max_running_deployments`.
     pub max_deployments: u32,
-    /// The image of apps that have a command and no container; empty: such apps are refused.
+    /// The image for apps with a command but no container. If empty, such apps are rejected.
     pub command_image: String,
-    /// The roles that apps may have or accept, each held to the nodes whose attribute `role` has this value.
+    /// The roles that apps may use. Each restricts an app to nodes with that `role` attribute.
     pub roles: BTreeSet<String>,
-    /// From here service ports are chosen; Marathon's `local_port_min` and `local_port_max`.
+    /// The range for service ports; Marathon's `local_port_min` and `local_port_max`.
     pub service_ports: PortRange,
-    /// An app that would be found in Consul under a name that another app has is refused, not only warned of.
+    /// Reject, rather than warn about, an app whose Consul service name is already in use.
     pub unique_services: bool,
-    /// A new instance counts only when Consul was told of it, where it is to be found there: an update never replaces what
-    /// is found by what is not.
+    /// Count a new instance only once it is registered in Consul, so that an update never replaces discoverable
+    /// instances with undiscoverable ones.
     pub wait_for_consul: bool,
-    /// A node whose agent is silent for so long is given up, milliseconds. In the state so that a new leader knows how
-    /// fast the agents of the last one look for it.
+    /// The heartbeat timeout in milliseconds. Replicated so that a new leader knows the agents' reconnect timing.
     pub node_loss_after_ms: u64,
     /// How long the volumes of removed apps and replaced volumes are kept, in milliseconds. 0 destroys them immediately.
     #[serde(skip_serializing_if = "is_default_retention")]
@@ -56,16 +55,16 @@ const fn is_default_retention(ms: &u64) -> bool {
     *ms == VOLUME_RETENTION_MS
 }
 
-/// Service ports unless the operator says otherwise: Marathon's.
+/// Marathon's default service port range.
 const SERVICE_PORTS: PortRange = PortRange { first: 10_000, last: 19_999 };
 
 impl Default for Settings {
     fn default() -> Self {
         Self {
             deployment_deadline_ms: 600_000,
-            // What is wrong with a version mostly shows in its first seconds.
+            // Most bad versions fail within their first seconds.
             min_live_ms: 5_000,
-            // One that is missed says little; two in a row are no accident, and fewer than Marathon's three that end it.
+            // One failure may be a glitch. Two is still below Marathon's three, which kill the instance.
             leave_after: 2,
             deployment_rollback: false,
             deployment_pin: false,

@@ -1,23 +1,23 @@
-//! What copies have in common until one of them is changed.
+//! A copy-on-write wrapper.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
-/// A value that its copies share. Whoever writes to one has a value of its own from then on, so that it reads, compares
-/// and is encoded as the value itself; but to copy it, and to compare it with a copy, costs next to nothing.
+/// A copy-on-write value. It reads, compares and serializes like `T`, but cloning it and comparing it with a clone are
+/// cheap.
 pub struct Shared<T>(Arc<T>);
 
 impl<T> Shared<T> {
-    /// Whether both are the same value in memory, and not only equal.
+    /// Returns whether both point to the same allocation.
     pub fn is(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
 }
 
 impl<T: PartialEq> Shared<T> {
-    /// Shares the other's value from now on, if it is equal.
+    /// Switches to the allocation of `other` if the values are equal.
     pub fn share(&mut self, other: &Self) {
         if self == other {
             self.0 = Arc::clone(&other.0);
@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_copy_is_shared_until_one_of_both_is_changed() {
+    fn clones_share_until_written() {
         let first = Shared::from(vec![1]);
         let mut second = first.clone();
         assert!(second.is(&first));
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_values_can_be_shared_and_others_cannot() {
+    fn shares_only_equal_values() {
         let first = Shared::from(vec![1]);
         let (mut equal, mut other) = (Shared::from(vec![1]), Shared::from(vec![2]));
         assert!(equal == first && !equal.is(&first));

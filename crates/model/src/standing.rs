@@ -1,67 +1,67 @@
-//! How an app has fared: the few marks that are kept of it as things happen, so that its status can say since when it is
-//! as it is, and how often it was restarted. They are read by [`cluster::scheduling::status`] alone: nothing is decided by them.
+//! An app's recent history, from which its status derives a start time and restart count. Only [`cluster::scheduling::status`] reads
+//! it.
 
 use super::{EndKind, Instance, Moment, Timestamp};
 use serde::{Deserialize, Serialize};
 
-/// An instance that had been good for so long before it failed failed by accident, and not as what it is, milliseconds.
+/// A failure after being healthy for this long counts as isolated, not as part of a crash loop.
 pub const SOUND_MS: u64 = 60_000;
 
-/// Failures in a row are over when all has been well for twice as long as those that failed had lived, but not before
-/// this: between two failures of something that ends at once it is there for a moment, milliseconds.
+/// A failure streak ends after the app has been healthy for twice the failed instances' lifetime, but at least this
+/// long. Even a crash-looping app is briefly up.
 const CALM_MS_MIN: u64 = 5_000;
 
-/// Nobody waits longer than that for an app to be called well again, milliseconds.
+/// The maximum healthy time needed to end a failure streak.
 const CALM_MS_MAX: u64 = 60_000;
 
-/// How an app has fared.
+/// An app's recent history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Standing {
-    /// Whether as many instances of what it is brought to serve as shall.
+    /// Whether all desired instances of its target version are healthy.
     pub whole: bool,
-    /// Since when that is so, for people; 0 where an older program did not say.
+    /// When `whole` last changed, in wall-clock time. 0 if written by an older version.
     pub since: Timestamp,
-    /// Since when that is so.
+    /// When `whole` last changed, in cluster time.
     pub moment: Moment,
-    /// So many of its instances failed, and had to be replaced, since its definition was changed or it was restarted.
+    /// The number of failed instances since the last definition change or restart.
     pub restarts: u32,
-    /// Its instances fail one after another.
+    /// The current failure streak, if any.
     pub streak: Option<Streak>,
-    /// It was said that no node takes an instance that it misses.
+    /// A placement failure has been reported.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub declined: bool,
 }
 
-/// Failures in a row, with no while in between in which all was well.
+/// Consecutive failures with no stable period between them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Streak {
-    /// When the first one was seen, for people.
+    /// The first failure, in wall-clock time.
     pub since: Timestamp,
-    /// When the first one was seen.
+    /// The first failure, in cluster time.
     pub moment: Moment,
     /// An instance that was launched after the first failure has failed as well.
     pub again: bool,
-    /// Whether what failed last had run.
+    /// Whether the last failed instance had started.
     pub ran: bool,
-    /// So long the one of them lived that lived longest, milliseconds.
+    /// The longest lifetime among the failed instances, in milliseconds.
     pub lived_ms: u64,
 }
 
-/// An instance that failed.
+/// A summary of a failed instance.
 #[derive(Clone, Copy, Debug)]
 pub struct Fallen {
     /// When it was launched.
     pub(crate) launched: Moment,
     /// Whether its container had run.
     pub(crate) ran: bool,
-    /// For how long, milliseconds.
+    /// How long it ran.
     pub(crate) lived_ms: u64,
-    /// Whether it was good in that time: healthy, where it is asked for that.
+    /// Whether it became healthy, or has no health checks.
     pub(crate) was_good: bool,
 }
 
 impl Fallen {
-    /// An instance that fails now, as it was before.
+    /// Summarizes an instance that is failing now.
     pub fn of(it: &Instance, is_checked: bool, kind: EndKind, now: Moment) -> Self {
         let was_healthy = || !it.checks.is_empty() && it.checks.iter().all(|it| it.first_success.is_some());
         Self {
@@ -74,12 +74,12 @@ impl Fallen {
 }
 
 impl Standing {
-    /// As many serve as shall, or fewer, from now on.
+    /// Records whether all desired instances are healthy.
     pub fn stand(&mut self, whole: bool, (since, moment): (Timestamp, Moment)) {
         (self.whole, self.since, self.moment, self.declined) = (whole, since, moment, false);
     }
 
-    /// One of its instances has failed.
+    /// Records an instance failure.
     pub fn failed(&mut self, it: Fallen, (since, moment): (Timestamp, Moment)) {
         self.restarts = self.restarts.saturating_add(1);
         if it.was_good && it.lived_ms >= SOUND_MS {
@@ -94,12 +94,12 @@ impl Standing {
         });
     }
 
-    /// Another definition, or another run of the same, has not failed yet.
+    /// Clears the failure history after a definition change or restart.
     pub(crate) fn begin_anew(&mut self) {
         (self.restarts, self.streak, self.declined) = (0, None, false);
     }
 
-    /// The failures in a row, as long as they are not over.
+    /// Returns the failure streak, unless it has ended.
     pub fn failing(&self, now: Moment) -> Option<Streak> {
         self.streak.filter(|it| {
             let calm_ms = it.lived_ms.saturating_mul(2).clamp(CALM_MS_MIN, CALM_MS_MAX);

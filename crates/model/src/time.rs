@@ -1,8 +1,7 @@
-//! Points in time, as the leader stamps them into log entries: one of the calendar, for people, with how it is written;
-//! and one of the cluster's own time, for everything that is waited for.
+//! The two clocks that the leader stamps on log entries: wall-clock time for display, and cluster time for timeouts.
 //!
-//! Wall clocks are set, and sometimes wrongly; whoever counts a delay by them waits for as long as they were wrong. So
-//! nothing is decided by a [`Timestamp`]: it names versions, and it is shown.
+//! Wall clocks can jump, which would distort any delay measured with them. So a [`Timestamp`] only identifies versions
+//! and is displayed.
 
 use jiff::SignedDuration;
 use jiff::civil::{DateTime, date};
@@ -10,65 +9,64 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
 
-/// Where counting begins.
 const EPOCH: DateTime = date(1970, 1, 1).at(0, 0, 0, 0);
 
-/// How long a moment is without its decimals and the `Z`.
+/// The length of a timestamp without its fraction and `Z`.
 const SECONDS_LEN: usize = "yyyy-MM-ddTHH:mm:ss".len();
 
-/// Milliseconds since the Unix epoch, UTC, by the members' wall clocks: for people, and for names. Stamped by the leader;
-/// it goes back along the log where a clock was wrong and was corrected.
+/// Wall-clock time in milliseconds since the Unix epoch. The leader stamps it, and it can go backward in the log when a
+/// clock is corrected.
 ///
-/// Written as Marathon writes it, always with three decimals: `2026-11-21T05:42:09.123Z`. One beyond the year 9999 is
-/// written as the last before it.
+/// It is formatted as in Marathon, always with three decimals: `2026-11-21T05:42:09.123Z`. Later times are clamped to
+/// the year 9999.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Timestamp(pub u64);
 
-/// A point of the cluster's own time: for how many milliseconds it was led before, by the monotonic clock of whoever led.
+/// Cluster time: the total milliseconds that the cluster has had a leader, by the leaders' monotonic clocks.
 ///
-/// It never goes back, and goes on at the pace of real time whatever wall clocks say; it stands still while nobody leads.
-/// Everything that lasts is counted in it: delays, deadlines, grace periods, how long something lived.
+/// It never goes backward, ignores wall clocks and stops while there is no leader. All delays, deadlines, grace periods
+/// and lifetimes use it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Moment(pub u64);
 
-/// A version of an app is named by the time at which it was accepted, as Marathon does; unique per app.
+/// An app version: the time at which it was accepted, as in Marathon. Unique per app.
 pub type Version = Timestamp;
 
-/// A text is no moment as [`Timestamp`] is written.
+/// The error for a malformed [`Timestamp`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("it is no moment such as 2026-11-21T05:42:09.123Z")]
+#[error("expected a timestamp such as 2026-11-21T05:42:09.123Z")]
 pub struct NoMoment;
 
 impl From<std::time::SystemTime> for Timestamp {
-    /// What a clock says; the beginning of time for one that is before 1970.
+    /// Converts a system time. Times before 1970 become 0.
     fn from(it: std::time::SystemTime) -> Self {
         Self(it.duration_since(std::time::SystemTime::UNIX_EPOCH).unwrap_or_default().as_millis() as u64)
     }
 }
 
 impl Timestamp {
-    /// The time `ms` milliseconds later; stays at the end of time instead of overflowing.
+    /// Adds milliseconds, saturating.
     #[must_use]
     pub const fn plus_ms(self, ms: u64) -> Self {
         Self(self.0.saturating_add(ms))
     }
 
-    /// Milliseconds from `earlier` to here; 0 if `earlier` is later.
+    /// Returns the milliseconds since `earlier`, or 0 if it is later.
     pub const fn since_ms(self, earlier: Self) -> u64 {
         self.0.saturating_sub(earlier.0)
     }
 }
 
 impl Moment {
-    /// The moment `ms` milliseconds later; stays at the end of time instead of overflowing.
+    /// Adds milliseconds, saturating.
     #[must_use]
     pub const fn plus_ms(self, ms: u64) -> Self {
         Self(self.0.saturating_add(ms))
     }
 
-    /// Milliseconds from `earlier` to here; 0 if `earlier` is later.
+    /// Returns the milliseconds since `earlier`, or 0 if it is later.
     pub const fn since_ms(self, earlier: Self) -> u64 {
         self.0.saturating_sub(earlier.0)
     }
@@ -84,12 +82,12 @@ impl fmt::Display for Timestamp {
 impl FromStr for Timestamp {
     type Err = NoMoment;
 
-    /// Reads a moment as it is written; decimals may be absent or one to three.
+    /// Parses a timestamp with zero to three decimals.
     fn from_str(text: &str) -> Result<Self, NoMoment> {
         let local = text.strip_suffix('Z').ok_or(NoMoment)?;
         let moment: DateTime = local.parse().map_err(|_| NoMoment)?;
         let found = Self(u64::try_from(moment.duration_since(EPOCH).as_millis()).map_err(|_| NoMoment)?);
-        // What others write in other ways is not what a version is called.
+        // Accept only the canonical format, since timestamps identify versions.
         let (seconds, decimals) = local.split_at_checked(SECONDS_LEN).ok_or(NoMoment)?;
         let fits = decimals.is_empty() || decimals.starts_with('.') && matches!(decimals.len(), 2..=4);
         if fits && found.to_string().starts_with(seconds) { Ok(found) } else { Err(NoMoment) }
@@ -101,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn moments_are_written_and_read() {
+    fn formats_and_parses_timestamps() {
         for (ms, text) in [
             (0, "1970-01-01T00:00:00.000Z"),
             (951_782_400_001, "2000-02-29T00:00:00.001Z"),
@@ -124,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn other_texts_are_refused() {
+    fn rejects_other_formats() {
         for text in [
             "",
             "Z",

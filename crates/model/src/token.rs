@@ -1,34 +1,34 @@
-//! Tokens: by what users are known to the API, and what each of them may do.
+//! API tokens and roles.
 
 use super::{PathId, Sum, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// So many tokens there are at once, without those of logins.
+/// Maximum number of tokens, excluding login sessions.
 pub const TOKENS_MAX: usize = 1_000;
-/// So many logins there are at once: a company's, each for half a day.
+/// Maximum number of login sessions, sized for a company with half-day sessions.
 pub const LOGINS_MAX: usize = 10_000;
-/// One person is logged in at so many places at once; for one more the oldest login ends.
+/// Maximum login sessions per user. A further login ends the oldest.
 pub const LOGINS_OF_ONE_MAX: usize = 10;
 
-/// What the owner of a token may do in its scope: also what those before it may.
+/// What a token allows within its scope. Each role includes the ones before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Role {
     /// See definitions, instances, logs and events.
     Viewer,
     /// Change apps, pods and groups, and lock them.
     Deployer,
-    /// Run commands inside of containers; and look after nodes and members, where all is in the scope.
+    /// Run commands in containers. With the root scope, also manage nodes and servers.
     Operator,
-    /// Make and revoke tokens.
+    /// Create and revoke tokens.
     Admin,
 }
 
 impl Role {
-    /// All of them, the least first.
+    /// All roles, least privileged first.
     pub const ALL: [Self; 4] = [Self::Viewer, Self::Deployer, Self::Operator, Self::Admin];
 
-    /// As users write it.
+    /// Returns the role's name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Viewer => "viewer",
@@ -38,7 +38,7 @@ impl Role {
         }
     }
 
-    /// Reads what users write.
+    /// Parses a role's name.
     pub fn parse(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|it| it.name() == text)
     }
@@ -50,56 +50,56 @@ impl fmt::Display for Role {
     }
 }
 
-/// What the cluster keeps of a token. The token itself only its owner has.
+/// The stored record of a token. The token itself is never stored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Token {
-    /// Whose it is, as others see him: no two tokens have one name, but those of one person's logins.
+    /// Its owner's name. Unique, except among one user's login sessions.
     pub name: String,
-    /// The first 128 bits of the token's SHA-256: nobody can make the token of it.
+    /// The first 128 bits of the token's SHA-256.
     pub sum: Sum,
-    /// What its owner may do …
+    /// Its role.
     pub role: Role,
-    /// … with what: an app, a pod, or a group and everything in it.
+    /// The app, pod or group that it applies to.
     pub scope: PathId,
-    /// When it was made.
+    /// When it was created.
     pub since: Timestamp,
-    /// By whom.
+    /// The user who created it.
     pub by: String,
-    /// When it ends, by the members' wall clocks; absent: when somebody revokes it.
+    /// When it expires, in wall-clock time, if ever.
     pub until: Option<Timestamp>,
-    /// Its owner has logged in by the company's identity provider, which said who he is.
+    /// It is a login session from OIDC single sign-on.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub of_login: bool,
 }
 
 impl Token {
-    /// Whether it is still good.
+    /// Returns whether it has not expired.
     pub fn holds(&self, time: Timestamp) -> bool {
         self.until.is_none_or(|it| time < it)
     }
 
-    /// Whether its owner looks after all tokens, for ever: there is always such a one.
+    /// Returns whether it is a non-expiring, cluster-wide admin token. At least one always exists.
     pub fn is_masters(&self) -> bool {
         self.role == Role::Admin && self.scope.is_root() && self.until.is_none()
     }
 }
 
-/// What somebody wants a token to be.
+/// The properties of a new token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenTerms {
-    /// As [`Token::name`].
+    /// See [`Token::name`].
     pub name: String,
-    /// As [`Token::sum`].
+    /// See [`Token::sum`].
     pub sum: Sum,
-    /// As [`Token::role`].
+    /// See [`Token::role`].
     pub role: Role,
-    /// As [`Token::scope`].
+    /// See [`Token::scope`].
     pub scope: PathId,
-    /// It ends after so long, milliseconds; absent: when somebody revokes it.
+    /// The TTL in milliseconds, if any.
     pub for_ms: Option<u64>,
-    /// It takes the place of the one that has this name.
+    /// Replace the existing token with this name.
     pub replaces: bool,
-    /// As [`Token::of_login`]: it stands beside the others of the same person.
+    /// See [`Token::of_login`]. The user's other sessions remain valid.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub of_login: bool,
 }

@@ -1,50 +1,50 @@
-//! What is thought of nodes after instances could not be started there (`docs/decisions/0032-learning.md`).
+//! Start failure records, which steer placement away from faulty nodes.
 //!
-//! That something failed to start says little: the app may be broken. That it failed here and then started on another
-//! node is testimony against this node. One app's testimony is remembered with the app, which looks for other nodes
-//! for a while; that of several apps, with no start here in between, gives the node a rest. After it the node is tried
-//! with one instance at a time, and rests longer if that fails.
+//! A failed start alone says little, since the app may be broken. It counts against a node only if the app then starts
+//! on another one. An app that failed on a node prefers other nodes for a while. If several apps fail there with no
+//! successful start in between, the node gets a cooldown. It is then tried with one instance at a time, and each
+//! failure extends the cooldown.
 
 use super::{AppId, InstanceId, Moment, NodeId, Version};
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// So many different apps must bear witness before a node is given a rest: two may share what is special about them.
+/// Distinct apps that must fail on a node before its cooldown. Two might share a cause of their own.
 pub const WITNESSES: usize = 3;
 
-/// The first rest: enough for most of what passes by itself, such as a daemon that starts.
+/// The first cooldown, long enough for most transient problems, such as a daemon restart.
 const REST_MS: u64 = 15_000;
 
-/// No rest is longer, so that a node that was mended is not left out for long. A trial costs one launch that fails.
+/// The maximum cooldown, so that a repaired node returns soon. A trial costs only one failed launch.
 const REST_MAX_MS: u64 = 120_000;
 
-/// Half of the failures of a cause are forgotten after so long.
+/// The half-life of failure counts.
 const HALF_LIFE_MS: u64 = 600_000;
 
-/// Of what an agent said, so much is kept.
+/// Maximum stored size of an agent's error message.
 const WORDS_BYTES: usize = 512;
 
-/// An app remembers so many nodes that it could not be started on; of more, those with the latest failures.
+/// Maximum nodes that an app avoids. Those with the latest failures are kept.
 const REMEMBERED_NODES: usize = 64;
 
-/// Why something could not be started, as far as it can be told.
+/// The likely cause of a failed start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Cause {
-    /// Its image could not be had.
+    /// The image could not be pulled.
     Image,
-    /// A host port is taken by something that is not ours.
+    /// Another process uses a host port.
     Port,
     /// The disk is full.
     Disk,
-    /// It did not start in time.
+    /// The start timed out.
     Time,
-    /// Docker's answer was no, for another reason.
+    /// Docker rejected it for another reason.
     Refused,
 }
 
 impl Cause {
-    /// What an agent's words are about: it begins them with what it has found out.
+    /// Classifies an agent's error message by its prefix.
     pub fn of(words: &str) -> Self {
         let begins = |it: &[&str]| it.iter().any(|it| words.starts_with(it));
         if begins(&["cannot pull image ", "image ", "container image "]) {
@@ -58,7 +58,7 @@ impl Cause {
         }
     }
 
-    /// One word, for tables and metrics.
+    /// Returns the name used in tables and metrics.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Image => "image",
@@ -73,69 +73,69 @@ impl Cause {
 impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Image => "images could not be had",
-            Self::Port => "host ports were taken by others",
+            Self::Image => "images could not be pulled",
+            Self::Port => "host ports were in use by other processes",
             Self::Disk => "the disk was full",
-            Self::Time => "nothing started in time",
-            Self::Refused => "Docker refused",
+            Self::Time => "starts timed out",
+            Self::Refused => "Docker returned an error",
         })
     }
 }
 
-/// Failures of one cause.
+/// The failures with one cause.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failures {
-    /// How many, as of the last one: half of the earlier ones was forgotten with each half-life between.
+    /// The decayed count as of the last failure.
     pub n: u32,
-    /// When the last one was.
+    /// The time of the last failure.
     pub at: Moment,
-    /// What was said then.
+    /// Its error message.
     pub words: String,
 }
 
 impl Failures {
-    /// How many are remembered.
+    /// Returns the decayed count.
     pub fn remembered(&self, now: Moment) -> u32 {
         self.n.checked_shr((now.since_ms(self.at) / HALF_LIFE_MS).min(32) as u32).unwrap_or(0)
     }
 }
 
-/// What is thought of a node.
+/// A node's record of start failures.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trouble {
-    /// What failed to start here, by cause.
+    /// The failures by cause.
     pub failures: OrdMap<Cause, Failures>,
-    /// The apps that failed to start here and started on another node, while none started here.
+    /// The apps that failed here and started elsewhere since the last successful start here.
     pub witnesses: OrdSet<AppId>,
-    /// How many rests the node was given with no start here in between; 0: it is trusted.
+    /// The number of cooldowns since the last successful start. 0 means that the node is trusted.
     pub rests: u32,
-    /// The end of the last rest.
+    /// The end of the last cooldown.
     pub rests_until: Moment,
-    /// The instance that the node is tried with after its rest.
+    /// The trial instance placed after the cooldown.
     pub trial: Option<InstanceId>,
 }
 
-/// Whether a node takes new instances, as far as its troubles are concerned.
+/// Whether a node accepts new instances, given its start failures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trust {
-    /// It does.
+    /// It accepts them.
     Full,
-    /// It rests until then.
+    /// It is in cooldown until this time.
     Rests(Moment),
-    /// It is tried with one instance, if it has none for that yet.
+    /// It accepts a single trial instance.
     Trial {
-        /// There is one already.
+        /// The trial instance is already placed.
         taken: bool,
     },
 }
 
 impl Trouble {
-    /// How many failures are remembered.
+    /// Returns the decayed total of failures.
     pub fn remembered(&self, now: Moment) -> u32 {
         self.failures.values().map(|it| it.remembered(now)).fold(0, u32::saturating_add)
     }
 
-    /// Whether the node takes new instances.
+    /// Returns whether the node accepts new instances.
     pub fn trust(&self, now: Moment) -> Trust {
         match self.rests {
             0 => Trust::Full,
@@ -144,7 +144,7 @@ impl Trouble {
         }
     }
 
-    /// Why the node is not trusted, for people; none if it is.
+    /// Returns why the node is not trusted, if it is not.
     pub fn reason(&self) -> Option<String> {
         if self.rests == 0 {
             return None;
@@ -152,17 +152,17 @@ impl Trouble {
         let last = self.failures.iter().max_by_key(|(_, it)| it.at);
         let last = last.map(|(cause, it)| format!("; last: {cause}: {}", it.words)).unwrap_or_default();
         let n = self.witnesses.len();
-        Some(format!("{n} apps could not be started here and were started on other nodes{last}"))
+        Some(format!("{n} apps failed to start here but started on other nodes{last}"))
     }
 
-    /// Something failed to start.
+    /// Records a failed start.
     pub fn failed(&mut self, cause: Cause, words: &str, now: Moment) {
         let n = self.failures.get(&cause).map_or(0, |it| it.remembered(now)).saturating_add(1);
         let words = words[..words.floor_char_boundary(WORDS_BYTES)].to_owned();
         self.failures.insert(cause, Failures { n, at: now, words });
     }
 
-    /// Something started: the node can do it. Half of what failed before counts no more.
+    /// Records a successful start, which restores trust and halves the failure counts.
     pub fn started(&mut self, now: Moment) {
         let left = |(cause, it): (&Cause, &Failures)| {
             let n = it.remembered(now) / 2;
@@ -172,7 +172,7 @@ impl Trouble {
         *self = Self { failures, ..Self::default() };
     }
 
-    /// The node gets a rest, a longer one each time.
+    /// Starts a cooldown, longer than the previous one.
     pub fn rest(&mut self, now: Moment) {
         self.rests += 1;
         self.rests_until = now.plus_ms(rest_ms(self.rests));
@@ -180,46 +180,46 @@ impl Trouble {
     }
 }
 
-/// What an app remembers of a node that it could not be started on.
+/// An app's record of failures on one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shunned {
-    /// The content that could not be started.
+    /// The run version that failed.
     pub run: Version,
-    /// How often, with no start there in between.
+    /// Consecutive failures there.
     pub failures: u32,
-    /// When last.
+    /// The time of the last failure.
     pub at: Moment,
-    /// Other nodes are preferred till then.
+    /// Other nodes are preferred until this time.
     pub until: Moment,
-    /// It has borne witness against the node since, or has none to bear.
+    /// The failure has already been counted against the node, or should not be.
     pub told: bool,
 }
 
-/// The nodes that an app could not be started on, or never became healthy on.
+/// The nodes on which an app failed to start or never became healthy.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShunnedNodes(pub OrdMap<NodeId, Shunned>);
 
 impl ShunnedNodes {
-    /// How often the app failed on a node that it shuns now; 0: it does not.
+    /// Returns the app's failure count on a node that it currently avoids, or else 0.
     pub fn failures_on(&self, node: &NodeId, now: Moment) -> u32 {
         self.0.get(node).filter(|it| now < it.until).map_or(0, |it| it.failures)
     }
 
-    /// Whether it shuns any other node now.
+    /// Returns whether it currently avoids any other node.
     pub fn any_but(&self, node: &NodeId, now: Moment) -> bool {
         self.0.iter().any(|(it, shunned)| it != node && now < shunned.until)
     }
 
-    /// A node is called otherwise from now on.
+    /// Follows a node rename.
     pub fn renamed(&mut self, from: &NodeId, to: &NodeId) {
         if let Some(shunned) = self.0.remove(from) {
             self.0.insert(to.clone(), shunned);
         }
     }
 
-    /// The app failed to start on a node.
+    /// Records a failed start on a node.
     pub fn failed(&mut self, node: &NodeId, run: Version, now: Moment) {
-        // What was long ago says nothing any more.
+        // Drop old records.
         self.0 = self.0.iter().filter(|(_, it)| now.since_ms(it.until) < HALF_LIFE_MS).map(owned).collect();
         let before = self.0.get(node).filter(|it| it.run == run).map_or(0, |it| it.failures);
         let failures = before.saturating_add(1);
@@ -231,8 +231,8 @@ impl ShunnedNodes {
         }
     }
 
-    /// The app started on a node, and never became healthy there. That bears no witness against the node: a bad version
-    /// starts elsewhere too.
+    /// Records that an instance started but never became healthy. This does not count against the node, since a bad
+    /// version starts elsewhere too.
     pub fn never_served(&mut self, node: &NodeId, run: Version, at: Moment) {
         self.failed(node, run, at);
         if let Some(it) = self.0.get_mut(node) {
@@ -240,15 +240,15 @@ impl ShunnedNodes {
         }
     }
 
-    /// The app started on a node: it tells of those on which the same failed, once. Where it had failed on this one
-    /// too it is not the nodes that differ, and it takes all back.
+    /// Records a successful start. Returns the nodes on which the same version failed, each only once. If it had failed
+    /// on this node too, the nodes are not the cause and all records are cleared.
     pub fn started(&mut self, node: &NodeId, run: Version, n_nodes: usize) -> Vec<NodeId> {
         if self.0.remove(node).is_some() {
             self.0.clear();
             return Vec::new();
         }
         let same = self.0.iter().filter(|(_, it)| it.run == run);
-        // What fails on most nodes is not to be blamed on them.
+        // A failure on most nodes is the app's fault.
         if same.clone().count() * 2 > n_nodes {
             return Vec::new();
         }
@@ -266,7 +266,7 @@ fn owned((node, shunned): (&NodeId, &Shunned)) -> (NodeId, Shunned) {
     (node.clone(), shunned.clone())
 }
 
-/// How long the `n`-th rest is.
+/// Returns the length of the `n`th cooldown.
 fn rest_ms(n: u32) -> u64 {
     let doubled = REST_MS.checked_shl(n.saturating_sub(1).min(16)).unwrap_or(REST_MAX_MS);
     doubled.min(REST_MAX_MS)

@@ -1,53 +1,53 @@
-//! What is put before a container besides its image: volumes and fetched files (`docs/marathon.md`, Volumes).
+//! Volumes and fetched files (`docs/marathon.md`, Volumes).
 
 use super::{AppId, InstanceId, NodeId, VolumeRole};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Something mounted into a container.
+/// A volume mounted into a container.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Volume {
-    /// A directory of the node.
+    /// A directory on the node.
     Host(HostVolume),
-    /// A directory that Ekiden keeps on the node over the instances' lives.
+    /// A directory that Ekiden manages on the node and that outlives instances.
     Persistent(PersistentVolume),
-    /// A volume that a Docker volume driver knows.
+    /// A volume provided by a Docker volume driver.
     External(ExternalVolume),
     /// A secret, as a file.
     Secret(SecretVolume),
 }
 
-/// A directory of the node inside the container.
+/// A bind mount of a directory on the node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostVolume {
-    /// Path inside.
+    /// The path in the container.
     pub container_path: String,
-    /// Path on the node; without a leading slash the [`PersistentVolume::container_path`] of one of the same app, which
-    /// is to be seen at a second place.
+    /// The path on the node. A relative path refers to the [`PersistentVolume::container_path`] of one of the app's
+    /// persistent volumes, and mounts it a second time.
     pub host_path: String,
     /// Whether the container may write.
     pub mode: VolumeMode,
 }
 
-/// A directory that Ekiden keeps on the node, and gives to the successor of the instance that had it.
+/// A directory that Ekiden manages on the node and passes from an instance to its replacement.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PersistentVolume {
-    /// Path inside; relative to the sandbox where it has no leading slash.
+    /// The path in the container. A relative path is resolved in the sandbox.
     pub container_path: String,
-    /// Size, MiB: booked on the node's disk, not enforced.
+    /// The size in MiB. It is reserved on the node but not enforced.
     pub size_mib: u64,
-    /// Whether the container may write; Marathon has read and write only.
+    /// Whether the container may write. Marathon allows only read-write.
     pub mode: VolumeMode,
 }
 
-/// A volume that a Docker volume driver knows by name, and brings to the node where it is mounted.
+/// A named volume that a Docker volume driver attaches to the node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExternalVolume {
-    /// Path inside.
+    /// The path in the container.
     pub container_path: String,
     /// Whether the container may write.
     pub mode: VolumeMode,
-    /// The driver's name for it.
+    /// The volume's name in the driver.
     pub name: String,
     /// The driver; Marathon's option `dvdi/driver`.
     pub driver: String,
@@ -57,12 +57,12 @@ pub struct ExternalVolume {
     pub shared: bool,
 }
 
-/// A file with a secret, which only the container's own user may read.
+/// A secret mounted as a file that only the container's user can read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SecretVolume {
-    /// Path inside; relative to the sandbox where it has no leading slash.
+    /// The path in the container. A relative path is resolved in the sandbox.
     pub container_path: String,
-    /// Which of [`super::RunSpec::secrets`].
+    /// The entry of [`super::RunSpec::secrets`].
     pub secret: String,
 }
 
@@ -76,7 +76,7 @@ pub enum VolumeMode {
 }
 
 impl Volume {
-    /// Path inside the container.
+    /// Returns the path in the container.
     pub fn container_path(&self) -> &str {
         match self {
             Self::Host(it) => &it.container_path,
@@ -90,39 +90,39 @@ impl Volume {
 /// A file that is fetched into the sandbox before the container starts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fetch {
-    /// Where from: `http`, `https` or `file`.
+    /// The source URI: `http`, `https` or `file`.
     pub uri: String,
-    /// Unpack it, if its name ends as an archive's does.
+    /// Extract it if it has an archive's file extension.
     pub extract: bool,
     /// Make it executable.
     pub executable: bool,
-    /// Keep it on the node for the next instance.
+    /// Cache it on the node.
     pub cache: bool,
-    /// Path inside the sandbox; the last part of the URI's path if absent.
+    /// The path in the sandbox. Defaults to the last segment of the URI's path.
     pub dest_path: Option<String>,
 }
 
-/// The place that a resident instance has on its node: held while it runs, kept for its successor when it ends.
+/// The persistent volumes of a resident instance. They stay on the node for its replacement.
 ///
-/// Named by the instance that took it first.
+/// A reservation takes the ID of the first instance that held it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reservation {
-    /// Its name, and a part of its volumes' names.
+    /// Its ID, which is part of its volumes' names.
     pub id: InstanceId,
-    /// Whose.
+    /// The app that owns it.
     pub app: AppId,
-    /// Where.
+    /// The node that has its volumes.
     pub node: NodeId,
-    /// What its volumes take of the node's disk, bytes.
+    /// The disk space reserved for its volumes.
     pub disk_bytes: u64,
-    /// Who has it now; also an ended instance, until its container is confirmed removed.
+    /// The instance that holds it, until that instance's container is confirmed removed.
     pub holder: Option<InstanceId>,
-    /// It is to be destroyed, data and all, as soon as nobody has it.
+    /// It and its data are destroyed once no instance holds it.
     pub doomed: bool,
-    /// Nothing has run with it yet: there is no data, and a failed start takes nothing away with it.
+    /// No container has run with it yet, so it has no data and can be dropped after a failed start.
     #[serde(default)]
     pub unused: bool,
-    /// What its volumes are kept for.
+    /// The role of its volumes.
     #[serde(default, skip_serializing_if = "VolumeRole::is_active")]
     pub role: VolumeRole,
 }

@@ -1,10 +1,10 @@
-//! What a persistent volume is kept for, and the changes that users can request (`docs/volumes.md`).
+//! The roles of persistent volumes, and the changes that users can request (`docs/volumes.md`).
 
 use super::{App, AppId, AppSpec, ImportSource, InstanceId, Moment, PersistentVolume, Reservation, Timestamp, Volume};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// What the volumes of a [`Reservation`] are kept for.
+/// The role of a [`Reservation`]'s volumes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum VolumeRole {
     /// It belongs to one of the app's desired instances. Instances are launched only on active volumes.

@@ -1,9 +1,8 @@
-//! Where an instance goes.
+//! Placement: chooses nodes for new instances.
 //!
-//! [`Rules::refusal`] says whether a node may take one more instance of an app, and why not; `Rules::rank` which of
-//! two nodes is better. [`place`] is the search: it looks at the emptiest nodes first, keeps the candidates in a heap
-//! by rank, and takes the best until all instances have a place. It looks at as many nodes as it needs, not at all of
-//! them; only a wish that hardly any node fulfils makes it look on.
+//! [`Rules::refusal`] filters nodes and `Rules::rank` scores them. [`place`] visits the least loaded nodes first, keeps
+//! candidates in a heap by rank, and takes the best until all instances are placed. It visits only as many nodes as it
+//! needs, unless few nodes meet the app's requirements.
 
 mod hurdle;
 mod room;
@@ -20,29 +19,29 @@ pub use hurdle::Hurdle;
 pub use room::Room;
 pub use rules::Rules;
 
-/// Why a node does not take an instance, in the order in which it is asked; named as Marathon's queue does.
+/// Why a node rejects an instance, in evaluation order. The names match Marathon's launch queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Reason {
     /// The node has none of the roles that the app accepts.
     UnfulfilledRole,
-    /// A constraint is not met, or the node's operator does not allow what the app asks of Docker.
+    /// A constraint is not met, or the node does not allow a Docker option that the app needs.
     UnfulfilledConstraint,
-    /// The app is resident, and all its places are on other nodes.
+    /// The app is resident, and all its volumes are on other nodes.
     NoCorrespondingReservationFound,
-    /// The node is lost, or its agent says that nothing would start there, or too much could not be started there.
+    /// The node is lost, degraded or cordoned, or has had too many start failures.
     AgentMaintenance,
-    /// Too little cpu is free.
+    /// Not enough CPU is free.
     InsufficientCpus,
-    /// Too little memory is free.
+    /// Not enough memory is free.
     InsufficientMemory,
-    /// Too little disk is free.
+    /// Not enough disk is free.
     InsufficientDisk,
-    /// A fixed host port is taken, or too few of the node's range are free.
+    /// A fixed host port is in use, or too few dynamic ports are free.
     InsufficientPorts,
 }
 
 impl Reason {
-    /// All of them, in the order of the funnel.
+    /// All reasons, in evaluation order.
     pub const FUNNEL: [Self; 8] = [
         Self::UnfulfilledRole,
         Self::UnfulfilledConstraint,
@@ -68,7 +67,7 @@ impl Reason {
         }
     }
 
-    /// What is missing, in a word for people.
+    /// Returns a short label for display.
     pub const fn word(self) -> &'static str {
         match self {
             Self::UnfulfilledRole => "role",
@@ -83,19 +82,19 @@ impl Reason {
     }
 }
 
-/// A place for one instance.
+/// The placement of one instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Placed {
-    /// Where.
+    /// The node.
     pub node: NodeId,
-    /// The host ports, one for each of the app's ports that wants one.
+    /// A host port for each of the app's ports that needs one.
     pub ports: Vec<u16>,
-    /// The reservation that it comes back to.
+    /// The reservation to reuse, if any.
     pub reservation: Option<InstanceId>,
 }
 
-/// Finds places for up to `n` instances of the app's wanted version, books them in the room, and returns them, the
-/// best first. Fewer than `n`: no node takes another one.
+/// Places up to `n` instances of the app's desired version and allocates their resources in `room`. Returns the
+/// placements, best first. There are fewer than `n` if no node accepts more.
 pub fn place(state: &State, room: &mut Room, app: &App, n: u32, now: Moment) -> Vec<Placed> {
     let mut rules = Rules::of(state, app, now);
     let mut placed = come_home(room, &mut rules, n as usize);
@@ -108,7 +107,7 @@ pub fn place(state: &State, room: &mut Room, app: &App, n: u32, now: Moment) -> 
     }
     room.book();
     let mut search = Search::new(room, &rules, n - placed.len());
-    // Candidates whose group was not the smallest; asked again after each placement.
+    // Candidates whose group was not the smallest. They are retried after each placement.
     let mut parked = Vec::new();
     loop {
         search.open(room, &rules);
@@ -149,7 +148,7 @@ pub fn place(state: &State, room: &mut Room, app: &App, n: u32, now: Moment) -> 
     placed
 }
 
-/// Brings up to `n` instances back to the places that are kept for them.
+/// Places up to `n` instances on the app's free reservations.
 fn come_home(room: &mut Room, rules: &mut Rules<'_>, n: usize) -> Vec<Placed> {
     let mut placed = Vec::new();
     for (id, reservations) in std::mem::take(&mut rules.homes) {

@@ -1,18 +1,18 @@
-//! States that older programs wrote: what has come to be told apart since is taken from what was one then.
+//! Upgrades state written by older versions, deriving newer fields from existing ones.
 
 use crate::state::State;
 use model::{App, Instance, Moment, Node, NodeStatus, Timestamp};
 use std::sync::Arc;
 
 impl State {
-    /// Brings a state that was just decoded to the present form.
+    /// Upgrades a freshly decoded state.
     pub(crate) fn take_over(&mut self) {
         if self.moment == Moment::default() {
             self.begin_own_time();
         }
     }
 
-    /// Since when an app is as it is nobody has said: since its version is there.
+    /// Initializes missing status histories, dating them from each app's current version.
     pub(crate) fn begin_standings(&mut self) {
         let untold = self.apps.values().filter(|it| it.standing.since == Timestamp(0));
         for app in untold.map(|it| App::clone(it)).collect::<Vec<_>>() {
@@ -22,7 +22,7 @@ impl State {
         }
     }
 
-    /// The cluster's own time goes on from where its one time was: by that, delays and deadlines were counted so far.
+    /// Initializes cluster time from wall-clock time, which older versions used for delays and deadlines.
     fn begin_own_time(&mut self) {
         self.moment = Moment(self.time.0);
         let versions = self.apps.values().map(|it| it.current.version);

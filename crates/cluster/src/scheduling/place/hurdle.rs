@@ -1,21 +1,21 @@
-//! All that speaks against a node, not only the first of it: how near it is to taking an instance, and what would help.
+//! Lists every filter that a node fails, to show how close it is to accepting an instance and what would help.
 
 use super::Reason;
 use super::rules::Rules;
 use model::{Constraint, Node, PortRange};
 
-/// Something that speaks against a node.
+/// A reason why a node cannot accept an instance.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Hurdle {
-    /// So many thousandths of a core more would have to be free.
+    /// This many millicores are missing.
     Cpus(u64),
-    /// So many bytes of memory more would have to be free.
+    /// This many bytes of memory are missing.
     Memory(u64),
-    /// So many bytes of disk more would have to be free.
+    /// This many bytes of disk are missing.
     Disk(u64),
-    /// This host port is taken.
+    /// This host port is in use.
     Port(u16),
-    /// So many ports of the node's range more would have to be free.
+    /// This many dynamic ports are missing.
     Ports(u64),
     /// This constraint is not met.
     Constraint(Constraint),
@@ -23,16 +23,16 @@ pub enum Hurdle {
     Role,
     /// The node's operator does not allow this Docker parameter.
     Parameter(String),
-    /// An instance of the app is there, and the container's name is taken by it.
+    /// Another instance of the app on the node uses the container name.
     ContainerName,
     /// The app's volumes are on other nodes.
     Volume,
-    /// The node takes nothing new now: it is lost, degraded, or rests.
+    /// The node is lost, degraded, cordoned or in cooldown.
     Closed,
 }
 
 impl Hurdle {
-    /// The reason that it is counted under.
+    /// Returns the corresponding Marathon reason.
     pub const fn reason(&self) -> Reason {
         match self {
             Self::Cpus(_) => Reason::InsufficientCpus,
@@ -46,12 +46,12 @@ impl Hurdle {
         }
     }
 
-    /// Whether another definition of the app could do without it.
+    /// Returns whether changing the app's definition could avoid it.
     pub const fn yields(&self) -> bool {
         !matches!(self, Self::Volume | Self::Closed)
     }
 
-    /// How much is missing, for people: `4192 MiB of memory`; what is no amount is named.
+    /// Describes what the node lacks, such as `4192 MiB of memory`.
     pub fn shortfall(&self) -> String {
         let mebibytes = |bytes: u64| bytes.div_ceil(1024 * 1024);
         match self {
@@ -65,16 +65,16 @@ impl Hurdle {
                 format!("constraint {field}:{}{value}", operator.name())
             }
             Self::Role => "a role that the app accepts".to_owned(),
-            Self::Parameter(parameter) => format!("leave for the Docker parameter '{parameter}'"),
-            Self::ContainerName => "a container name that is free".to_owned(),
+            Self::Parameter(parameter) => format!("permission for the Docker parameter '{parameter}'"),
+            Self::ContainerName => "an unused container name".to_owned(),
             Self::Volume => "the app's volumes".to_owned(),
-            Self::Closed => "readiness for anything new".to_owned(),
+            Self::Closed => "a schedulable status".to_owned(),
         }
     }
 }
 
 impl Rules<'_> {
-    /// All that speaks against one more instance on a node; empty if it takes one.
+    /// Returns every filter that the node fails. Empty if it accepts the instance.
     pub fn hurdles(&self, node: &Node) -> Vec<Hurdle> {
         let comes_home = self.homes.contains_key(node.id());
         let wanted = if comes_home { &self.wanted_at_home } else { &self.wanted };

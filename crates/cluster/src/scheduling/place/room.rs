@@ -1,4 +1,4 @@
-//! What is left of the nodes while a plan is made.
+//! Tracks node capacity while a plan is built.
 
 use crate::state::State;
 use crate::state::capacity::{self, Capacity, Load};
@@ -6,16 +6,16 @@ use imbl::OrdMap;
 use model::{ClusterId, InstanceId, Node, NodeId, Protocol, Resources};
 use std::sync::Arc;
 
-/// The room that is left while a plan is made: a copy of the nodes on which the plan's own placements are booked.
+/// A copy of the nodes with the plan's own placements allocated.
 #[derive(Clone, Debug)]
 pub struct Room {
     pub(super) nodes: OrdMap<NodeId, Arc<Node>>,
     pub(super) capacity: Capacity,
-    /// What was placed last. It is booked when somebody looks again: mostly nobody does.
+    /// The latest placement. It is applied lazily, because usually nothing reads it.
     last: Option<Booking>,
 }
 
-/// An instance that a plan has placed.
+/// A placement that is not applied yet.
 #[derive(Clone, Debug)]
 struct Booking {
     node: NodeId,
@@ -24,24 +24,24 @@ struct Booking {
 }
 
 impl Room {
-    /// The room of a state.
+    /// Creates the planning copy of a state's nodes.
     pub fn of(state: &State) -> Self {
         Self { nodes: state.nodes.clone(), capacity: state.capacity.clone(), last: None }
     }
 
-    /// How full a node is with what was placed there.
+    /// Returns a node's load, including planned placements.
     pub fn load(&mut self, node: &NodeId) -> Option<Load> {
         self.book();
         self.nodes.get(node).map(|it| capacity::load(it))
     }
 
-    /// Takes note of an instance that goes to a node.
+    /// Records a placement.
     pub(super) fn take(&mut self, node: &NodeId, resources: Resources, ports: impl Iterator<Item = (u16, Protocol)>) {
         self.book();
         self.last = Some(Booking { node: node.clone(), resources, ports: ports.collect() });
     }
 
-    /// Books what was placed last.
+    /// Applies the latest placement.
     pub(super) fn book(&mut self) {
         let Some(Booking { node, resources, ports }) = self.last.take() else { return };
         let Some(node) = self.nodes.get_mut(&node) else { return };
@@ -53,7 +53,7 @@ impl Room {
         }
         let drawn = node.description.ports;
         for (port, protocol) in ports {
-            // Nobody reads who holds a port in a plan, only that it is held.
+            // Planning only needs to know that the port is held.
             node.hold_port(port, protocol, nobody());
             if (drawn.first..=drawn.last).contains(&port) {
                 node.next_port = port.checked_add(1).unwrap_or(drawn.first);
@@ -63,7 +63,7 @@ impl Room {
     }
 }
 
-/// Stands for an instance of a plan, which has no name yet.
+/// Returns a placeholder ID for a planned instance.
 fn nobody() -> InstanceId {
     InstanceId::derive(ClusterId(0), 0, 0)
 }

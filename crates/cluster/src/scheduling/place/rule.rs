@@ -1,4 +1,4 @@
-//! One constraint, as a node is judged by it.
+//! Evaluates one constraint against nodes.
 
 use crate::state::roster::Members;
 use crate::work;
@@ -7,16 +7,16 @@ use model::pattern::{Pattern, Unusable};
 use model::{Constraint, Node, NodeId, Operator};
 use std::collections::BTreeMap;
 
-/// One constraint, made ready.
+/// A constraint prepared for evaluation.
 pub(super) struct Rule<'a> {
     pub(super) constraint: &'a Constraint,
-    /// LIKE, UNLIKE: what it describes, or why nobody can say.
+    /// The compiled pattern of LIKE or UNLIKE.
     pub(super) pattern: Option<&'a Result<Pattern, Unusable>>,
-    /// MAX_PER, GROUP_BY: its number.
+    /// The number of MAX_PER or GROUP_BY.
     number: Option<u32>,
-    /// Where the app's instances are by node, kind by kind: those that a limit by the nodes' names counts.
+    /// For limits by host name: instance counts by node, one map per kind of instance.
     pub(super) there: Vec<&'a OrdMap<NodeId, u32>>,
-    /// How many others are on nodes with a value.
+    /// All other instance counts, by field value.
     pub(super) counts: BTreeMap<String, u32>,
 }
 
@@ -26,17 +26,17 @@ impl<'a> Rule<'a> {
         Self { constraint, pattern: pattern.as_ref(), number, there: Vec::new(), counts: BTreeMap::new() }
     }
 
-    /// Whether a value bears so many instances and no more.
+    /// Returns whether it limits the instances per value.
     pub(super) fn is_a_limit(&self) -> bool {
         matches!(self.constraint.operator, Operator::Unique | Operator::MaxPer)
     }
 
-    /// Whether nodes with the same attributes all keep it, or none does, whatever else is on them.
+    /// Returns whether its result depends only on a node's attributes.
     pub(super) fn is_of_class(&self) -> bool {
         !self.constraint.is_counted() && !self.constraint.is_by_name()
     }
 
-    /// Takes note of the app's instances of one kind. A limit by name is looked up node by node.
+    /// Counts the app's instances of one kind. Limits by host name are looked up lazily per node.
     pub(super) fn count_all(&mut self, members: &'a Members) {
         let field = &self.constraint.field;
         if !self.constraint.is_by_name() {
@@ -54,7 +54,7 @@ impl<'a> Rule<'a> {
         }
     }
 
-    /// Takes note of instances on nodes with this value.
+    /// Adds `n` instances to a value's count.
     pub(super) fn count(&mut self, value: &str, n: u32) {
         match self.counts.get_mut(value) {
             Some(count) => *count += n,
@@ -64,15 +64,15 @@ impl<'a> Rule<'a> {
         }
     }
 
-    /// How many instances bear the value that a node has.
+    /// Returns the instance count for a node's value.
     fn count_on(&self, node: &NodeId, value: &str) -> u32 {
         self.there.iter().filter_map(|it| it.get(node)).chain(self.counts.get(value)).sum()
     }
 
-    /// Whether one more instance on the node keeps the constraint.
+    /// Returns whether one more instance on the node satisfies the constraint.
     pub(super) fn holds(&self, node: &Node) -> bool {
         if self.pattern.is_some_and(Result::is_err) {
-            // Nobody can say which nodes were meant: none is taken, neither by LIKE nor by UNLIKE.
+            // An invalid pattern matches no node, for LIKE and UNLIKE alike.
             return false;
         }
         let Some(value) = node.field(&self.constraint.field) else {
@@ -94,7 +94,7 @@ impl<'a> Rule<'a> {
         }
     }
 
-    /// A new value is always fine; a known one if there are enough groups, and none is smaller.
+    /// A new value is always allowed. An existing one is allowed if there are enough groups and none is smaller.
     fn keeps_groups_even(&self, count: u32) -> bool {
         let enough = self.counts.len() >= self.number.unwrap_or(0) as usize;
         count == 0 || (enough && self.counts.values().all(|it| *it >= count))
@@ -107,7 +107,7 @@ impl<'a> Rule<'a> {
         }
         let value = value.as_deref().map(|it| format!(":{it}")).unwrap_or_default();
         let found = match node.field(field) {
-            Some(found) => format!("the node's is {found:?}"),
+            Some(found) => format!("the node's value is {found:?}"),
             None => "the node has no such attribute".to_owned(),
         };
         format!("constraint {field}:{}{value} is not met: {found}", operator.name())

@@ -1,4 +1,4 @@
-//! Whether a node may take an instance of an app, why not, and how good it is.
+//! Filters and ranks nodes for an app's instances.
 
 use super::Reason;
 use super::rule::Rule;
@@ -15,57 +15,57 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The attribute that names a node's role.
 const ROLE: &str = "role";
 
-/// What an app asks of a node, and where its instances are already.
+/// An app's placement requirements and the locations of its instances.
 pub struct Rules<'a> {
-    /// Of these roles a node must have one; of none where there are none.
+    /// A node must have one of these roles. Empty allows any.
     roles: Vec<&'a str>,
-    /// What a node's operator must allow.
+    /// The grants that a node must have.
     pub(super) asks: Vec<Ask>,
     pub(super) wanted: Resources,
-    /// Resident apps: where instances come back to, and what they take there.
+    /// For resident apps: the free reservations by node.
     pub(super) homes: BTreeMap<NodeId, Vec<InstanceId>>,
     pub(super) wanted_at_home: Resources,
-    /// Resident apps: how many instances may make a place for themselves.
+    /// For resident apps: how many new reservations may be created.
     pub(super) fresh: Option<usize>,
     pub(super) fixed_ports: Vec<(u16, Protocol)>,
     pub(super) n_drawn_ports: usize,
     host_ports: Vec<(WantedHostPort, Protocol)>,
     pub(super) constraints: Vec<Rule<'a>>,
-    /// How many of the app's instances that count are on each node, kind by kind.
+    /// The app's relevant instance counts by node, one map per kind of instance.
     pub(super) there: Vec<&'a OrdMap<NodeId, u32>>,
-    /// Those that were placed since.
+    /// Instances placed during this plan.
     pub(super) placed: BTreeMap<NodeId, u32>,
-    /// What the container is called, where the app says so, and the nodes on which an instance of it has that name.
+    /// The app's custom container name, if any.
     name: Option<&'a str>,
     pub(super) named: BTreeSet<NodeId>,
-    /// Where the app could not be started lately.
+    /// The nodes on which the app recently failed.
     shunned: &'a ShunnedNodes,
-    /// As of when that is remembered: the time for which the app has to wait after its last failure makes it forget nothing,
-    /// or one that waits for long would come to the same node again and again.
+    /// The time at which `shunned` is evaluated. It excludes the backoff delay, or an app with a long backoff would
+    /// keep returning to the same node.
     remembers_as_of: Moment,
     now: Moment,
 }
 
-/// How good a node is for the next instance; less is better.
+/// A node's rank for the next instance. Lower is better.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Rank {
-    /// So often the app could not be started there lately.
+    /// The app's recent failures on the node.
     pub(super) shunned: u32,
-    /// So many of the app are in its group.
+    /// The app's instances in the node's GROUP_BY group.
     group: u32,
-    /// So many of the app are on the node.
+    /// The app's instances on the node.
     pub(super) there: u32,
-    /// So many failed to start there lately, of whatever app.
+    /// Recent start failures of any app on the node.
     pub(super) failures: u32,
-    /// How full it is.
+    /// The node's load.
     pub(super) load: Load,
 }
 
 impl<'a> Rules<'a> {
-    /// The rules for one more instance of the app's wanted version, as of `now`.
+    /// Builds the rules for placing an instance of the app's desired version.
     ///
-    /// Only instances of that version count, and none that was given up: one that is to be replaced does not keep its
-    /// successor away. Those on their way out count where a value bears so many only, for as long as they run.
+    /// Only instances of that version that are not lost count, so an instance never blocks its own replacement.
+    /// Stopping instances count only toward UNIQUE and MAX_PER, while they still run.
     pub fn of(state: &'a State, app: &'a App, now: Moment) -> Self {
         let aim = app.aim().unwrap_or(&app.current);
         let spec = &aim.spec;
@@ -105,7 +105,7 @@ impl<'a> Rules<'a> {
             now,
         };
         for (kind, members, one) in state.kinds(&app.id) {
-            // Whatever becomes of it, its container has its name until it is removed.
+            // A container keeps its name until it is removed.
             let launched = || app.versions.get(&kind.run).map(|it| it.spec.run.container_name());
             if rules.name.is_some() && launched().is_none_or(|it| it == rules.name) {
                 rules.named.extend(members.places().keys().cloned());
@@ -116,7 +116,7 @@ impl<'a> Rules<'a> {
             let is_leaving = !one.is_wanted() && !one.has_ended() && !state.is_unreachable(one);
             let is_replaced = rollout::is_given_up(state, app, one, now) || state.is_to_move(one);
             let is_counted = one.is_wanted() && !is_replaced;
-            // Who was told to move leaves a place that is no good one.
+            // An instance marked to move still counts against its node's rank.
             if is_counted || (one.moves && one.is_wanted()) {
                 rules.there.push(members.places());
             }
@@ -130,7 +130,7 @@ impl<'a> Rules<'a> {
         rules
     }
 
-    /// The first reason for which a node does not take one more instance; none if it does.
+    /// Returns the first reason why a node rejects another instance, if any.
     pub fn refusal(&self, node: &Node) -> Option<Reason> {
         if self.homes.contains_key(node.id()) {
             self.lacks(node, &self.wanted_at_home)
@@ -149,7 +149,7 @@ impl<'a> Rules<'a> {
         self.roles.is_empty() || node.field(ROLE).is_some_and(|it| self.roles.contains(&it))
     }
 
-    /// What the node's operator does not allow.
+    /// Returns a required grant that the node lacks.
     fn denied(&self, node: &Node) -> Option<&Ask> {
         self.asks.iter().find(|it| !node.description.grants.cover(it))
     }
@@ -173,8 +173,8 @@ impl<'a> Rules<'a> {
         }
     }
 
-    /// Whether the node is trusted, or may be tried with an instance of this app: one that fails elsewhere too would
-    /// tell nothing.
+    /// Returns whether the node is trusted, or may use this app for its trial. An app that also fails elsewhere would
+    /// prove nothing.
     pub(super) fn may_try(&self, node: &Node) -> bool {
         match node.trust(self.now) {
             Trust::Full => true,
@@ -187,20 +187,20 @@ impl<'a> Rules<'a> {
         let reason = node.degraded().unwrap_or_default();
         let then = match node.trust(self.now) {
             Trust::Full => return String::new(),
-            Trust::Rests(until) => format!("it is tried again in {} s", until.since_ms(self.now).div_ceil(1000)),
-            Trust::Trial { taken: true } => "it is being tried with one instance".to_owned(),
-            Trust::Trial { taken: false } => "it is tried again with one instance of another app".to_owned(),
+            Trust::Rests(until) => format!("next attempt in {} s", until.since_ms(self.now).div_ceil(1000)),
+            Trust::Trial { taken: true } => "a trial instance is starting".to_owned(),
+            Trust::Trial { taken: false } => "waiting for a trial instance of another app".to_owned(),
         };
         format!("the node is degraded, {then}: {reason}")
     }
 
-    /// The refusal of a node in words, with what is missing.
+    /// Describes why a node rejects the instance.
     pub fn detail(&self, node: &Node, reason: Reason) -> String {
         let lack = |what: &str, of: fn(&Resources) -> u64, told: fn(u64) -> String| {
             let lack = format!("needs {} {what}, {} are free", told(of(&self.wanted)), told(of(&node.free())));
             match of(&node.used_by_orphans()) {
                 0 => lack,
-                taken => format!("{lack}, and orphans have {} (ekiden orphan list)", told(taken)),
+                taken => format!("{lack}, and orphans use {} (ekiden orphan list)", told(taken)),
             }
         };
         let mebibytes = |bytes: u64| (bytes / (1024 * 1024)).to_string();
@@ -217,7 +217,8 @@ impl<'a> Rules<'a> {
                 let named = || {
                     let name = self.name.filter(|_| self.named.contains(node.id()))?;
                     Some(format!(
-                        "an instance of the app is there, and has the container name '{name}' (Docker parameter 'name')"
+                        "another instance of the app on this node uses the container name '{name}' (Docker parameter \
+                         'name')"
                     ))
                 };
                 broken.map(|it| it.why(node)).or_else(denied).or_else(named).unwrap_or_default()
@@ -229,7 +230,7 @@ impl<'a> Rules<'a> {
                     None => self.why_not_tried(node),
                 },
                 NodeStatus::Degraded { reason } => format!("the node is degraded: {reason}"),
-                NodeStatus::Lost { .. } => "the node is lost: its agent was not heard of".to_owned(),
+                NodeStatus::Lost { .. } => "the node is lost: heartbeat timed out".to_owned(),
             },
             Reason::InsufficientCpus => lack("cpus", |it| it.cpu_milli, cores),
             Reason::InsufficientMemory => lack("MiB of memory", |it| it.memory_bytes, mebibytes),
@@ -238,7 +239,7 @@ impl<'a> Rules<'a> {
         }
     }
 
-    /// The host ports for one more instance on a node that has room for it.
+    /// Chooses the host ports for an instance on a node that accepts it.
     pub(super) fn draw_ports(&self, node: &Node) -> Vec<u16> {
         let range = node.description.ports;
         let start = node.next_port.clamp(range.first, range.last);
@@ -252,7 +253,7 @@ impl<'a> Rules<'a> {
         self.host_ports.iter().filter_map(draw).collect()
     }
 
-    /// Drawn host ports with their protocols.
+    /// Pairs the chosen host ports with their protocols.
     pub(super) fn with_protocols<'p>(&'p self, ports: &'p [u16]) -> impl Iterator<Item = (u16, Protocol)> + 'p {
         ports.iter().copied().zip(self.host_ports.iter().map(|(_, protocol)| *protocol))
     }
@@ -267,7 +268,7 @@ impl<'a> Rules<'a> {
         let range = node.description.ports;
         let size = usize::from(range.last.saturating_sub(range.first)) + 1;
         let needed = self.n_drawn_ports + self.fixed_ports.len();
-        // Counting exactly is needed only where it is close.
+        // Count exactly only when the estimate is close.
         node.ports.len() + needed <= size || {
             let taken = node.ports.range(range.first..=range.last).count();
             let fixed: BTreeSet<u16> = self.fixed_ports.iter().map(|(port, _)| *port).collect();
@@ -283,7 +284,7 @@ impl<'a> Rules<'a> {
                 format!("host port {port} is held by orphan {holder} (ekiden orphan list)")
             }
             Some((port, holder)) => format!("host port {port} is held by instance {holder}"),
-            None => format!("needs {} ports of the node's range, fewer are free", self.n_drawn_ports),
+            None => format!("needs {} ports from the node's range, but fewer are free", self.n_drawn_ports),
         }
     }
 
@@ -294,7 +295,7 @@ impl<'a> Rules<'a> {
         };
         let group = self.constraints.iter().filter_map(group).max().unwrap_or(0);
         Rank {
-            // What would not be found is better elsewhere, but better there than nowhere.
+            // Prefer nodes that can register the instance in Consul, but do not require it.
             shunned: self.shunned.failures_on(node.id(), self.remembers_as_of) + u32::from(node.mute.is_some()),
             group,
             there: self.on_node(node.id()),
@@ -303,13 +304,13 @@ impl<'a> Rules<'a> {
         }
     }
 
-    /// How many of the app's instances that count are on a node.
+    /// Returns the number of the app's relevant instances on a node.
     fn on_node(&self, id: &NodeId) -> u32 {
         let placed = if self.placed.is_empty() { None } else { self.placed.get(id) };
         self.there.iter().filter_map(|it| it.get(id)).chain(placed).sum()
     }
 
-    /// Takes note of an instance that was placed on a node.
+    /// Records a placement on a node.
     pub(super) fn count(&mut self, node: &Node) {
         *self.placed.entry(node.id().clone()).or_default() += 1;
         if self.name.is_some() {
@@ -322,7 +323,7 @@ impl<'a> Rules<'a> {
         }
     }
 
-    /// The best rank that a node with these attributes can have; none if a constraint asks for one that is not there.
+    /// Returns the best possible rank for a node with these attributes, or `None` if a GROUP_BY attribute is missing.
     pub(super) fn best_of(&self, attributes: &BTreeMap<String, String>, order: &Order) -> Option<Rank> {
         let (load, _) = order.get_min()?;
         let mut group = 0;
@@ -337,17 +338,17 @@ impl<'a> Rules<'a> {
         Some(Rank { shunned: 0, group, there: 0, failures: 0, load: *load })
     }
 
-    /// Whether candidates of every class must be looked at: where instances are counted by an attribute.
+    /// Returns whether every class must be searched, because a constraint counts instances by attribute.
     pub(super) fn by_class(&self) -> bool {
         self.constraints.iter().any(|it| it.constraint.is_counted() && !it.constraint.is_by_name())
     }
 
-    /// Whether only some classes will do.
+    /// Returns whether some classes may be ruled out.
     pub(super) fn chooses_class(&self) -> bool {
         !self.roles.is_empty() || self.constraints.iter().any(Rule::is_of_class)
     }
 
-    /// Whether a node's class will do; a node of another one is not worth a look.
+    /// Returns whether the node's class passes the filters that depend only on attributes.
     pub(super) fn admits_class_of(&self, node: &Node) -> bool {
         self.has_role(node) && self.constraints.iter().filter(|it| it.is_of_class()).all(|it| it.holds(node))
     }

@@ -1,4 +1,4 @@
-//! Where candidates are looked for, and how many.
+//! The bounded search for candidate nodes.
 
 use super::room::Room;
 use super::rules::{Rank, Rules};
@@ -9,37 +9,35 @@ use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
 use std::ops::Bound;
 
-/// The candidates so far, and where to look for more.
+/// The candidates so far, and the sources of more.
 pub(super) struct Search {
     pub(super) heap: BinaryHeap<Reverse<(Rank, NodeId)>>,
     sources: Vec<Source>,
-    /// Sources that were not looked at yet, by the best rank that a node of theirs can have. Only where one place is
-    /// looked for: then most of them need not be looked at.
+    /// Unvisited sources by their best possible rank. Used when placing a single instance, where most can be skipped.
     unopened: BinaryHeap<Reverse<(Rank, usize)>>,
     seen: BTreeSet<NodeId>,
-    /// How many fresh candidates one source is asked for at a time.
+    /// The number of good candidates to take from a source at a time.
     quota: usize,
-    /// One place is looked for: the first of a source that nothing speaks against is the best of it.
+    /// Only one instance is placed, so a source's first flawless node is its best.
     single: bool,
 }
 
-/// Nodes from the emptiest to the fullest, and the last one that was looked at.
+/// A cursor over nodes in order of increasing load.
 struct Source {
     order: Order,
     last: Option<(Load, NodeId)>,
     exhausted: bool,
 }
 
-/// Besides those needed, so many candidates are looked at, so that the best is among them also where the emptiest
-/// nodes are not the best ones.
+/// Extra candidates to consider, because the least loaded nodes are not always the best.
 const SPARE_CANDIDATES: usize = 16;
 
-/// So many times the wanted candidates are looked at for nodes without an instance of the app, before those with one
-/// are taken; spreading is a preference, its search is bounded.
+/// Bounds the search for nodes without an instance of the app, as a multiple of the quota. Spreading is only a
+/// preference.
 const LOOKED_AT: usize = 8;
 
-/// With more classes than that, whoever looks for one place looks at one node after the other, and not first at which
-/// classes will do: where each node has attributes of its own, that is all the same.
+/// With more classes than this, a single placement scans nodes directly. Filtering classes saves nothing when most
+/// nodes have unique attributes.
 const CLASSES_TO_CHOOSE_FROM: usize = 1_000;
 
 impl Search {
@@ -65,7 +63,7 @@ impl Search {
         Self { heap: BinaryHeap::new(), sources, unopened, seen: BTreeSet::new(), quota, single }
     }
 
-    /// Looks into each source in which there may be a better candidate than those that are known.
+    /// Visits each source that may contain a better candidate than those found.
     pub(super) fn open(&mut self, room: &Room, rules: &Rules<'_>) {
         while let Some(Reverse((best, _))) = self.unopened.peek()
             && self.heap.peek().is_none_or(|Reverse((known, _))| best <= known)
@@ -80,7 +78,7 @@ impl Search {
         }
     }
 
-    /// Looks for more candidates; false if there are none.
+    /// Looks for more candidates. Returns `false` if there are none.
     pub(super) fn gather(&mut self, room: &Room, rules: &Rules<'_>) -> bool {
         self.sources.retain(|it| !it.exhausted);
         let before = self.heap.len();
