@@ -1,8 +1,8 @@
-# Builds the image of each commit on main, pushes it and deploys it.
+# Builds, pushes and deploys an image for each commit on main.
 #
-# The context `deploy` has IMAGE, such as registry.example/shop/web; REGISTRY_USER, REGISTRY_PASSWORD; EKIDEN_URL,
-# EKIDEN_TOKEN; EKIDEN_CA_FINGERPRINT, as `ekiden server ca` says it; EKIDEN_PACKAGE, the address of Ekiden's Debian
-# package.
+# Set these in the `deploy` context:
+#   IMAGE (such as registry.example/shop/web), REGISTRY_USER, REGISTRY_PASSWORD, EKIDEN_URL, EKIDEN_TOKEN,
+#   EKIDEN_CA_FINGERPRINT (printed by `ekiden server ca`), EKIDEN_PACKAGE (the URL of Ekiden's Debian package)
 version: 2.1
 jobs:
   deploy:
@@ -26,7 +26,7 @@ jobs:
             printf %s "$REGISTRY_PASSWORD" | docker login "${IMAGE%%/*}" --username "$REGISTRY_USER" --password-stdin
             docker build --tag "$IMAGE:$CIRCLE_SHA1" .
             docker push "$IMAGE:$CIRCLE_SHA1"
-      # Ends with 0 when all runs as wanted; docs/ci.md of Ekiden says what other codes mean.
+      # The deploy exits with 0 on success; see Ekiden's docs/how-to/deploy-from-ci.md for other codes.
       - run:
           name: Deploy
           command: ekiden deploy --image "$IMAGE:$CIRCLE_SHA1" --wait --rollback --wait-for-lock 15m

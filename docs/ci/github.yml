@@ -1,8 +1,9 @@
-# Builds the image of each commit on main, pushes it and deploys it.
+# Builds, pushes and deploys an image for each commit on main.
 #
-# Variables of the repository: IMAGE, such as registry.example/shop/web; EKIDEN_URL; EKIDEN_CA_FINGERPRINT, as
-# `ekiden server ca` says it; EKIDEN_PACKAGE, the address of Ekiden's Debian package. Secrets: REGISTRY_USER,
-# REGISTRY_PASSWORD, EKIDEN_TOKEN.
+# Configure these in the repository:
+#   Variables: IMAGE (such as registry.example/shop/web), EKIDEN_URL,
+#     EKIDEN_CA_FINGERPRINT (printed by `ekiden server ca`), EKIDEN_PACKAGE (the URL of Ekiden's Debian package)
+#   Secrets: REGISTRY_USER, REGISTRY_PASSWORD, EKIDEN_TOKEN
 name: deploy
 on:
   push:
@@ -38,7 +39,7 @@ jobs:
           printf %s "$REGISTRY_PASSWORD" | docker login "${IMAGE%%/*}" --username "$REGISTRY_USER" --password-stdin
           docker build --tag "$IMAGE:$TAG" .
           docker push "$IMAGE:$TAG"
-      # Ends with 0 when all runs as wanted; docs/ci.md of Ekiden says what other codes mean.
+      # The deploy exits with 0 on success; see Ekiden's docs/how-to/deploy-from-ci.md for other codes.
       - name: Deploy
         env:
           EKIDEN_TOKEN: ${{ secrets.EKIDEN_TOKEN }}

@@ -1,7 +1,7 @@
-# Builds the image of each commit on the default branch, pushes it to GitLab's registry and deploys it.
+# Builds, pushes and deploys an image for each commit on the default branch, using GitLab's registry.
 #
-# The runner has the executor `shell`, Docker, and `ekiden` by its Debian package. Variables of the project: EKIDEN_URL;
-# EKIDEN_CA_FINGERPRINT, as `ekiden server ca` says it; and EKIDEN_TOKEN, masked and protected.
+# The runner needs the `shell` executor, Docker and the `ekiden` Debian package. Set these project variables:
+#   EKIDEN_URL, EKIDEN_CA_FINGERPRINT (printed by `ekiden server ca`), EKIDEN_TOKEN (masked and protected)
 deploy:
   rules:
     - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
@@ -14,5 +14,5 @@ deploy:
     - printf %s "$CI_REGISTRY_PASSWORD" | docker login "${IMAGE%%/*}" --username "$CI_REGISTRY_USER" --password-stdin
     - docker build --tag "$IMAGE:$TAG" .
     - docker push "$IMAGE:$TAG"
-    # Ends with 0 when all runs as wanted; docs/ci.md of Ekiden says what other codes mean.
+    # The deploy exits with 0 on success; see Ekiden's docs/how-to/deploy-from-ci.md for other codes.
     - ekiden deploy --image "$IMAGE:$TAG" --wait --rollback --wait-for-lock 15m
