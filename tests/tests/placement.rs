@@ -1,8 +1,8 @@
-//! Placement against a brute-force reference, on small clusters: it never places what is not allowed, and whenever one
-//! more instance has a place, it finds one.
+//! Compares placement with a brute-force reference on small clusters. Placement must never pick a forbidden node, and
+//! must find an allowed one if it exists.
 //!
-//! The reference judges each node by itself, by the rules as `docs/marathon.md` and `cluster::Operator` put them in
-//! words, with sums and counts of its own.
+//! The reference evaluates each node on its own, with its own bookkeeping, following the documented rules and
+//! `cluster::Operator`.
 
 use cluster::scheduling::place::{Room, place};
 use cluster::testing;
@@ -14,20 +14,20 @@ use cluster::{
 use std::collections::{BTreeMap, BTreeSet};
 use tests::sim::rng::Rng;
 
-/// Clusters tried at each run.
+/// The number of random clusters.
 const CASES: u64 = 4_000;
 
-/// What is left of a node, by the reference's own count.
+/// A node's free resources, as the reference tracks them.
 #[derive(Clone, Debug)]
 struct Place {
     node: NodeId,
     free: Resources,
     taken: BTreeSet<u16>,
-    /// The same by transport.
+    /// The used ports, by transport.
     held: BTreeSet<(u16, &'static str)>,
     range: PortRange,
     attributes: BTreeMap<String, String>,
-    /// How many instances of the app are here.
+    /// The app's instances on this node.
     here: u32,
 }
 
@@ -37,7 +37,7 @@ impl Place {
     }
 }
 
-/// Whether one more instance may go there.
+/// Returns whether one more instance may be placed on `at`.
 fn is_allowed(spec: &AppSpec, all: &[Place], at: &Place) -> bool {
     let wanted = spec.run.resources;
     let fixed: Vec<u16> = spec.run.ports.iter().filter_map(|it| fixed(it.host_port)).collect();
@@ -51,7 +51,7 @@ fn is_allowed(spec: &AppSpec, all: &[Place], at: &Place) -> bool {
         && spec.policy.constraints.iter().all(|it| holds(it, all, at))
 }
 
-/// What a port of a fixed number holds.
+/// Returns the port and transport pairs that a fixed host port occupies.
 fn fixed_held(port: &PortSpec) -> Vec<(u16, &'static str)> {
     fixed(port.host_port).map(|it| held(it, port.protocol)).unwrap_or_default()
 }
@@ -64,7 +64,7 @@ fn held(number: u16, protocol: Protocol) -> Vec<(u16, &'static str)> {
     }
 }
 
-/// What these host ports hold, of an instance of this definition.
+/// Returns the port and transport pairs that an instance's host ports occupy.
 fn all_held<'a>(spec: &'a AppSpec, ports: &'a [u16]) -> impl Iterator<Item = (u16, &'static str)> + 'a {
     let wanted = spec.run.ports.iter().filter(|it| it.host_port != WantedHostPort::None);
     ports.iter().zip(wanted).flat_map(|(number, it)| held(*number, it.protocol))
@@ -77,7 +77,7 @@ fn fixed(port: WantedHostPort) -> Option<u16> {
 fn holds(constraint: &Constraint, all: &[Place], at: &Place) -> bool {
     let Constraint { field, operator, value } = constraint;
     let Some(found) = at.field(field) else { return *operator == Operator::Unlike };
-    // How many instances of the app have which value of the field.
+    // Count the app's instances by field value.
     let mut counts: BTreeMap<&str, u32> = BTreeMap::new();
     for place in all.iter().filter(|it| it.here > 0) {
         if let Some(value) = place.field(field) {
@@ -97,13 +97,13 @@ fn holds(constraint: &Constraint, all: &[Place], at: &Place) -> bool {
             Some(value) => value == found,
             None => counts.is_empty() || same > 0,
         },
-        // A value without instances is always fine; another one if there are as many groups as asked for, and it is
-        // one of the smallest.
+        // An unused value is always allowed. A used one is allowed if the requested number of groups exists and it is
+        // among the smallest.
         Operator::GroupBy => same == 0 || (counts.len() as u32 >= number() && counts.values().all(|it| *it >= same)),
     }
 }
 
-/// A cluster of a few nodes, with apps on it.
+/// A small random cluster.
 struct World {
     state: State,
     rng: Rng,
@@ -155,10 +155,10 @@ impl World {
     }
 
     fn app(&self, id: &AppId) -> &App {
-        self.state.app(id).expect("it was put")
+        self.state.app(id).expect("the app exists")
     }
 
-    /// What the reference knows, for one app.
+    /// Builds the reference's view of the nodes for one app.
     fn places(&self, id: &AppId) -> Vec<Place> {
         let place = |node: &std::sync::Arc<cluster::Node>| {
             let mut place = Place {
@@ -229,7 +229,7 @@ fn constraint(rng: &mut Rng) -> Constraint {
     Constraint { field, operator, value }
 }
 
-/// Places one after the other, each compared with the reference; returns how many had a place.
+/// Places instances one at a time, comparing each with the reference. Returns how many were placed.
 fn check_one_by_one(world: &mut World, id: &AppId, seed: u64) -> u32 {
     let mut placed = 0;
     for _ in 0..6 {
@@ -240,18 +240,18 @@ fn check_one_by_one(world: &mut World, id: &AppId, seed: u64) -> u32 {
         let mut room = Room::of(&world.state);
         match place(&world.state, &mut room, &app, 1, world.state.moment()).into_iter().next() {
             None => {
-                assert!(fitting.is_empty(), "seed {seed}: {id} has a place on {fitting:?}, none was found: {before:?}");
+                assert!(fitting.is_empty(), "seed {seed}: {id} fits on {fitting:?} but was not placed: {before:?}");
                 return placed;
             }
             Some(it) => {
                 assert!(fitting.contains(&&it.node), "seed {seed}: {id} was placed on {}, not allowed", it.node);
                 check_ports(&spec, &before, &it, seed);
-                // `apply` does not launch more than are wanted.
+                // `apply` rejects launches beyond the desired count.
                 let _ = version;
                 let launch =
                     Step::Launch { app: id.clone(), version, node: it.node, ports: it.ports, reservation: None };
                 if !world.apply(Command::Execute { steps: vec![launch] }) {
-                    assert_eq!(placed, spec.instances, "seed {seed}: apply refuses what was placed");
+                    assert_eq!(placed, spec.instances, "seed {seed}: apply rejected a placement");
                     return placed;
                 }
                 placed += 1;
@@ -265,7 +265,7 @@ fn check_ports(spec: &AppSpec, all: &[Place], placed: &cluster::scheduling::plac
     let at = all.iter().find(|it| it.node == placed.node).expect("a known node");
     let wanted = spec.run.ports.iter().map(|it| it.host_port).filter(|it| *it != WantedHostPort::None);
     let wanted: Vec<_> = wanted.collect();
-    assert_eq!(wanted.len(), placed.ports.len(), "seed {seed}: a port for each");
+    assert_eq!(wanted.len(), placed.ports.len(), "seed {seed}: one host port per request");
     for (wanted, port) in wanted.iter().zip(&placed.ports) {
         let drawn = || (at.range.first..=at.range.last).contains(port) && !at.taken.contains(port);
         let right = fixed(*wanted).map_or_else(drawn, |it| it == *port);
@@ -276,7 +276,7 @@ fn check_ports(spec: &AppSpec, all: &[Place], placed: &cluster::scheduling::plac
     assert_eq!(BTreeSet::from_iter(&held).len(), held.len(), "seed {seed}: ports are distinct");
 }
 
-/// Places all at once; the reference books one after the other and agrees with each.
+/// Places all instances in one batch, and checks each against the reference in order.
 fn check_at_once(world: &World, id: &AppId, seed: u64) -> usize {
     let app = world.app(id);
     let spec = &app.current.spec;
@@ -294,13 +294,13 @@ fn check_at_once(world: &World, id: &AppId, seed: u64) -> usize {
     }
     if all.len() < spec.instances as usize {
         let left = places.iter().find(|it| is_allowed(spec, &places, it));
-        assert!(left.is_none(), "seed {seed}: {id} stopped at {}, {left:?} takes one more", all.len());
+        assert!(left.is_none(), "seed {seed}: {id} stopped at {}, but {left:?} fits one more", all.len());
     }
     all.len()
 }
 
 #[test]
-fn one_more_instance_is_placed_whenever_it_has_a_place_and_never_elsewhere() {
+fn placement_matches_brute_force() {
     let (mut placed, mut refused) = (0, 0);
     for seed in 0..CASES {
         let mut world = World::new(seed);
@@ -313,6 +313,6 @@ fn one_more_instance_is_placed_whenever_it_has_a_place_and_never_elsewhere() {
             refused += u32::from(at_once < wanted as usize);
         }
     }
-    // A test in which everything fits, or nothing does, says little.
-    assert!(placed > CASES as u32 && refused > CASES as u32 / 4, "{placed} placed, {refused} refused");
+    // The test is only meaningful if some instances fit and some do not.
+    assert!(placed > CASES as u32 && refused > CASES as u32 / 4, "{placed} placed, {refused} rejected");
 }

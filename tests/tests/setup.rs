@@ -1,16 +1,16 @@
-//! The scripts on machines of their own, where other programs only say what they would do: `scripts/setup` while a machine
-//! installs its own upgrades, and `.ci/run` when something that it runs fails.
+//! Tests of the shell scripts with stubbed commands: `scripts/setup` while apt is locked, and `.ci/run` when a step
+//! fails.
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-/// A machine of its own for one run of the script: these programs, and none besides.
+/// A sandbox whose `PATH` has only the listed commands.
 struct Machine(PathBuf);
 
 impl Machine {
-    /// With an `apt-get` that is this script, and sees `$calls`, where it may count.
+    /// Creates a sandbox whose `apt-get` is this script. The script can log its calls to `$calls`.
     fn new(name: &str, apt_get: &str) -> Self {
         let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
         let _ = fs::remove_dir_all(&dir);
@@ -36,7 +36,7 @@ impl Machine {
         self.0.join("calls")
     }
 
-    /// Sets up what is missing here.
+    /// Runs `scripts/setup dig` in the sandbox.
     fn set_up(&self) -> Output {
         let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/setup");
         let mut command = Command::new(self.0.join("bin/bash"));
@@ -46,7 +46,7 @@ impl Machine {
 }
 
 #[test]
-fn packages_are_installed_when_their_turn_comes() {
+fn setup_retries_while_apt_is_locked() {
     let machine = Machine::new(
         "apt-is-busy",
         r#"echo "$*" >>"$calls"
@@ -58,13 +58,13 @@ fn packages_are_installed_when_their_turn_comes() {
     let told = String::from_utf8(output.stdout).expect("UTF-8");
     assert!(output.status.success(), "{told}");
     assert!(told.contains("held by process 7") && told.contains("set up: dig;"), "{told}");
-    let calls = fs::read_to_string(machine.calls()).expect("it was called");
+    let calls = fs::read_to_string(machine.calls()).expect("apt-get was called");
     assert_eq!(calls.lines().count(), 4, "{calls}");
     assert!(calls.lines().all(|it| it.contains("DPkg::Lock::Timeout=")), "{calls}");
 }
 
 #[test]
-fn other_trouble_is_told_at_once() {
+fn setup_reports_other_apt_errors_immediately() {
     let machine =
         Machine::new("apt-knows-nothing", r#"echo "$*" >>"$calls"; echo "E: Unable to locate package" >&2; exit 100"#);
     let output = machine.set_up();
@@ -73,7 +73,7 @@ fn other_trouble_is_told_at_once() {
     assert!(trouble.contains("Unable to locate package"), "{trouble}");
 }
 
-/// How `.ci/run` ends where each `make` does nothing, but that of one target fails.
+/// Returns the exit code of `.ci/run` when only `make <target>` fails.
 fn ci_where(target: &str) -> Option<i32> {
     let machine = Machine::new(&format!("ci-{target}"), "exit 0");
     for program in ["dirname", "nice", "setsid", "cat"] {
@@ -91,7 +91,7 @@ fn ci_where(target: &str) -> Option<i32> {
 }
 
 #[test]
-fn ci_ends_as_what_it_runs() {
+fn ci_fails_if_any_step_fails() {
     assert_eq!(ci_where("nothing"), Some(0));
     for target in ["lint", "test", "demo", "chaos"] {
         assert_eq!(ci_where(target), Some(1), "{target}");

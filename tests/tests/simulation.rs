@@ -1,4 +1,4 @@
-//! Simulated worlds: every promise holds in all of them, every planted fault is found, and a seed tells one story.
+//! Simulation tests: all invariants hold, every injected bug is detected, and runs are deterministic.
 
 use cluster::RunOutcome;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -7,19 +7,19 @@ use tests::sim::jobs;
 use tests::sim::life::LONG_LIVED;
 use tests::sim::world::{Figures, Verdict, play};
 
-/// Worlds played at each run.
+/// The number of short runs.
 const WORLDS: u64 = 220;
 
-/// And those that live for hours.
+/// The number of long runs.
 const LONG_WORLDS: u64 = 25;
 
-/// The seed of one that takes minutes: its log of ten thousand entries is read again and again.
+/// A seed to skip: it rereads a 10,000-entry log repeatedly and takes minutes.
 const SLOW: u64 = LONG_LIVED + 24;
 
-/// So many hours they live together, at least.
+/// The minimum total simulated hours of the long runs.
 const HOURS: u64 = 100;
 
-/// Does something for each, on two threads, and returns what came of it in order.
+/// Maps `work` over `items` on two threads, preserving order.
 fn for_each<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let next = AtomicUsize::new(0);
     let run = || {
@@ -33,51 +33,51 @@ fn for_each<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec
     };
     let mut all: Vec<(usize, R)> = std::thread::scope(|scope| {
         let threads = [scope.spawn(run), scope.spawn(run)];
-        threads.into_iter().flat_map(|it| it.join().expect("a world does not panic")).collect()
+        threads.into_iter().flat_map(|it| it.join().expect("simulation thread does not panic")).collect()
     });
     all.sort_by_key(|it| it.0);
     all.into_iter().map(|it| it.1).collect()
 }
 
-/// What went wrong, with the line that replays it.
+/// Returns each violation with the command that replays it.
 fn complaints(verdicts: &[Verdict]) -> Vec<String> {
     let broken = verdicts.iter().filter_map(|it| Some((it.seed, it.violation.as_ref()?)));
     broken.map(|(seed, violation)| format!("{violation}\n    replay: make sim SEED={seed}")).collect()
 }
 
 #[test]
-fn every_promise_holds_in_every_world() {
+fn invariants_hold_in_short_runs() {
     let seeds: Vec<u64> = (1..=WORLDS).collect();
     let verdicts = for_each(&seeds, |seed| play(*seed, None, false));
     let complaints = complaints(&verdicts);
-    assert!(complaints.is_empty(), "{} worlds broke a promise:\n{}", complaints.len(), complaints.join("\n"));
+    assert!(complaints.is_empty(), "{} runs violated an invariant:\n{}", complaints.len(), complaints.join("\n"));
 
-    // A world in which nothing happens keeps every promise.
+    // An idle run satisfies every invariant, so check that enough happened.
     let all: Figures = verdicts.iter().map(|it| it.figures).sum();
-    println!("{WORLDS} worlds: {all}");
+    println!("{WORLDS} runs: {all}");
     assert!(all.faults > 10 * WORLDS, "too few faults");
     assert!(all.starts > 20 * WORLDS, "too few containers");
     assert!(all.reads > WORLDS, "too few reads");
-    assert!(all.renames > WORLDS / 8, "too few nodes that are called otherwise");
+    assert!(all.renames > WORLDS / 8, "too few node renames");
     let (copies, refused) = (all.copies, all.copies_refused);
     assert!(copies > WORLDS / 5, "too few copied directories: {copies}");
-    // Some are stopped before anybody could hear of both, or while nobody leads.
-    assert!(10 * refused > 9 * copies, "of {copies} copied directories {refused} were refused at both");
-    assert!(2 * all.answered > all.asked, "too few answers");
+    // Some copies stop before both agents connect, or while there is no leader.
+    assert!(10 * refused > 9 * copies, "both agents were rejected for only {refused} of {copies} copied directories");
+    assert!(2 * all.answered > all.asked, "too few completed requests");
 }
 
 #[test]
-fn every_promise_holds_for_hours() {
+fn invariants_hold_in_long_runs() {
     let seeds: Vec<u64> = (LONG_LIVED + 1..).filter(|it| *it != SLOW).take(LONG_WORLDS as usize).collect();
     let verdicts = for_each(&seeds, |seed| play(*seed, None, false));
     let complaints = complaints(&verdicts);
-    assert!(complaints.is_empty(), "{} worlds broke a promise:\n{}", complaints.len(), complaints.join("\n"));
+    assert!(complaints.is_empty(), "{} runs violated an invariant:\n{}", complaints.len(), complaints.join("\n"));
     let all: Figures = verdicts.iter().map(|it| it.figures).sum();
-    println!("{LONG_WORLDS} worlds that live for hours: {all}");
+    println!("{LONG_WORLDS} long runs: {all}");
     assert!(all.simulated_ms > HOURS * 3_600_000, "too few hours");
     assert!(all.faults > 10 * HOURS, "too few faults");
     assert!(all.starts > 20 * HOURS, "too few containers");
-    assert!(2 * all.answered > all.asked && all.answered > 20 * HOURS, "too few answers");
+    assert!(2 * all.answered > all.asked && all.answered > 20 * HOURS, "too few completed requests");
 }
 
 #[test]
@@ -90,30 +90,30 @@ fn release_commands_jobs_and_previews_keep_their_invariants() {
     assert!(all.starts > 10 * seeds.len() as u64, "too few containers: {all}");
 }
 
-/// Each time of a schedule has one run, and each run one container, whoever leads then.
+/// Each scheduled time has one run, and each run has one container, across leader changes.
 #[test]
-fn a_job_runs_once_each_time_whoever_leads() {
+fn scheduled_job_runs_exactly_once_across_failovers() {
     let seeds: Vec<u64> = (1..=8).collect();
     for (seed, runs) in seeds.iter().zip(for_each(&seeds, |seed| jobs::play(*seed, 25))) {
         assert_eq!(runs.leaders_killed, 25);
         let times: Vec<u64> = runs.times.keys().copied().collect();
-        assert!(times.len() > 40, "seed {seed}: too few times: {times:?}");
+        assert!(times.len() > 40, "seed {seed}: too few scheduled times: {times:?}");
         for pair in times.windows(2) {
-            assert_eq!(pair[1] - pair[0], jobs::EVERY_MS, "seed {seed}: nothing was done between {pair:?}");
+            assert_eq!(pair[1] - pair[0], jobs::EVERY_MS, "seed {seed}: a run is missing between {pair:?}");
         }
         for (time, ends) in &runs.times {
             assert_eq!(ends.len(), 1, "seed {seed}: {time} had several runs: {ends:?}");
         }
         let ran =
             runs.times.values().flat_map(|it| it.values()).filter(|it| **it != RunOutcome::Skipped).count() as u64;
-        // One may be under way.
+        // One run may still be in progress.
         assert!(runs.starts == ran || runs.starts == ran + 1, "seed {seed}: {ran} runs had {} containers", runs.starts);
         assert!(runs.times.values().flat_map(|it| it.values()).all(|it| *it != RunOutcome::Failed), "seed {seed}");
     }
 }
 
 #[test]
-fn what_broke_once_holds() {
+fn regression_seeds_pass() {
     let text = include_str!("../seeds/regress.txt");
     let first = |line: &str| line.split_whitespace().next().and_then(|it| it.parse().ok());
     let seeds: Vec<u64> = text.lines().filter(|it| !it.starts_with('#')).filter_map(first).collect();
@@ -122,16 +122,16 @@ fn what_broke_once_holds() {
 }
 
 #[test]
-fn a_seed_tells_one_story() {
+fn runs_are_deterministic() {
     for seed in [2, 5, 8] {
         let (first, second) = (play(seed, None, false), play(seed, None, true));
         assert_eq!((first.hash, first.figures), (second.hash, second.figures), "seed {seed}");
-        assert!(second.trace.len() > 100, "seed {seed} has a story");
+        assert!(second.trace.len() > 100, "the trace of seed {seed} is too short");
     }
     assert_ne!(play(2, None, false).hash, play(3, None, false).hash);
 }
 
-/// In which world a planted fault is found by a promise that it is meant for. It mostly is the one in which it was last.
+/// Returns a seed for which an expected checker detects the bug. Tries `last`, the seed that worked last time, first.
 fn find(mutant: Mutant, promises: &[&str], last: u64) -> Option<u64> {
     std::iter::once(last).chain(1..=SEEDS_PER_MUTANT).find(|seed| {
         let violation = play(*seed, Some(mutant), false).violation;
@@ -140,14 +140,14 @@ fn find(mutant: Mutant, promises: &[&str], last: u64) -> Option<u64> {
 }
 
 #[test]
-fn every_planted_fault_is_found() {
+fn every_injected_bug_is_detected() {
     let found = for_each(Mutant::ALL, |(mutant, promises, last)| find(*mutant, promises, *last));
     let lost: Vec<_> = Mutant::ALL.iter().zip(found).filter(|it| it.1.is_none()).map(|it| it.0).collect();
-    assert!(lost.is_empty(), "not found in {SEEDS_PER_MUTANT} worlds: {lost:?}");
+    assert!(lost.is_empty(), "not detected in {SEEDS_PER_MUTANT} runs: {lost:?}");
 }
 
 #[test]
-fn every_promise_has_a_planted_fault() {
+fn every_checker_has_an_injected_bug() {
     let promises = [
         "agreement",
         "durability",
@@ -180,12 +180,12 @@ fn every_promise_has_a_planted_fault() {
         "hostnames",
     ];
     for promise in promises {
-        assert!(Mutant::ALL.iter().any(|it| it.1.first() == Some(&promise)), "{promise} is believed untried");
+        assert!(Mutant::ALL.iter().any(|it| it.1.first() == Some(&promise)), "{promise} has no injected bug");
     }
 }
 
 #[test]
-fn a_state_that_an_older_program_wrote_goes_on_from_its_one_time() {
+fn old_state_derives_cluster_time_from_timestamp() {
     use cluster::{
         Command, Entry, Moment, NodeDescription, NodeId, NodeStatus, PortRange, Principal, Resources, State,
     };

@@ -1,8 +1,7 @@
-//! What must stay true of the repository itself: who may depend on whom, and what no source may contain.
+//! Repository lints: allowed dependencies and forbidden content.
 //!
-//! Each rule is a function from what it reads to what it finds wrong, so that a planted fault can show
-//! that it finds anything at all. The rules' own examples are put together by `concat!`, or they would
-//! break the rules.
+//! Each rule is a function from its input to a list of violations, so that it can be tested with a bad example. The
+//! examples are built with `concat!` so that this file passes the rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -10,8 +9,8 @@ use std::process::Command;
 
 use serde_json::Value;
 
-/// The house: each crate, and the crates of the workspace that it may and does depend on.
-/// `tests` is not listed, it may know everything; `demo-app` is deployed, not linked.
+/// Each crate and its exact workspace dependencies. `tests` is not listed because it may use any crate, and `demo-app`
+/// is deployed rather than linked.
 const EDGES: [(&str, &[&str]); 11] = [
     ("cluster", &[]),
     ("api", &["cluster", "store"]),
@@ -26,7 +25,7 @@ const EDGES: [(&str, &[&str]); 11] = [
     ("store", &["cluster"]),
 ];
 
-/// Crates with the right to name a library, as in `deny.toml`.
+/// Libraries and the only crates that may depend on them, as in `deny.toml`.
 const OWNERS: [(&str, &[&str]); 5] = [
     ("bollard", &["agent", "tests"]),
     ("consulrs", &["consul-agent"]),
@@ -35,10 +34,10 @@ const OWNERS: [(&str, &[&str]); 5] = [
     ("raft", &["scheduler"]),
 ];
 
-/// What decisions must not reach, at any depth.
+/// Libraries that the pure crates must not depend on, even transitively.
 const IMPURE: [&str; 7] = ["tokio", "raft", "bollard", "consulrs", "axum", "hyper", "tracing"];
 
-/// Marks of unfinished work. The first three count only as whole words.
+/// Markers of unfinished work. The first three match only whole words.
 const UNFINISHED: [&str; 5] = [
     concat!("TO", "DO"),
     concat!("FIX", "ME"),
@@ -47,7 +46,7 @@ const UNFINISHED: [&str; 5] = [
     concat!("unimplemented", "!("),
 ];
 
-/// Hosts of package registries: where a machine gets its packages from is for the machine to say.
+/// Package registry hosts. The build environment chooses these, so no file may name them.
 const REGISTRIES: [&str; 10] = [
     concat!("crates", ".io"),
     concat!("deb.debian", ".org"),
@@ -62,34 +61,34 @@ const REGISTRIES: [&str; 10] = [
 ];
 
 #[test]
-fn crate_edges_are_those_of_the_house() {
+fn crate_dependencies_match_allowed_graph() {
     assert_eq!(wrong_edges(&packages(&metadata())), NOTHING);
 }
 
 #[test]
-fn libraries_stay_with_their_owners() {
+fn libraries_are_used_only_by_their_owners() {
     assert_eq!(wrong_owners(&packages(&metadata())), NOTHING);
 }
 
 #[test]
-fn decisions_reach_no_effects() {
+fn pure_crates_have_no_io_dependencies() {
     for name in ["cluster", "perf"] {
         assert_eq!(impure(&reach(&metadata(), name)), NOTHING, "{name}");
     }
 }
 
 #[test]
-fn no_module_needs_itself() {
+fn modules_have_no_cycles() {
     assert_eq!(circles(&sources()), NOTHING);
 }
 
 #[test]
-fn programs_and_tests_are_one_build() {
+fn binaries_and_tests_use_the_same_features() {
     assert_eq!(built_twice(&features("normal,build"), &features("normal,build,dev")), NOTHING);
 }
 
 #[test]
-fn every_source_opens_with_its_purpose() {
+fn every_source_has_a_module_comment() {
     assert_eq!(over_sources(without_purpose), NOTHING);
 }
 
@@ -109,13 +108,13 @@ fn no_file_names_a_package_registry() {
 }
 
 #[test]
-fn the_ui_is_built_of_little_and_of_the_same_each_time() {
+fn ui_has_few_and_pinned_packages() {
     let file = std::fs::read_to_string(root().join("ui/package.json")).expect("the UI's packages");
     assert_eq!(loose_packages(&serde_json::from_str(&file).expect("JSON")), NOTHING);
 }
 
 #[test]
-fn each_feature_is_shown_by_a_test_that_is_there() {
+fn every_documented_feature_names_an_existing_test() {
     let files = sources();
     let features = files.iter().find(|it| it.path == "docs/features.md").expect("the table of features");
     assert!(features.text.lines().filter(|it| it.starts_with("| A")).count() > 20, "the table is empty");
@@ -124,7 +123,7 @@ fn each_feature_is_shown_by_a_test_that_is_there() {
 
 const NOTHING: [String; 0] = [];
 
-/// A crate of the workspace: its name and all it names as dependencies, of whatever kind.
+/// A workspace crate and its dependencies of all kinds.
 struct Package {
     name: String,
     dependencies: BTreeSet<String>,
@@ -136,12 +135,12 @@ fn wrong_edges(packages: &[Package]) -> Vec<String> {
     let mut wrong = Vec::new();
     for package in packages.iter().filter(|package| package.name != "tests") {
         let Some(allowed) = house.get(package.name.as_str()) else {
-            wrong.push(format!("crate {} has no place in the house", package.name));
+            wrong.push(format!("crate {} is not listed in EDGES", package.name));
             continue;
         };
         let allowed: BTreeSet<_> = allowed.iter().copied().collect();
         let actual: BTreeSet<_> = package.dependencies.iter().map(String::as_str).collect();
-        // To its own integration tests a crate shows what they are made of by depending on itself.
+        // A crate may depend on itself to enable its test helpers for its integration tests.
         let actual: BTreeSet<_> = actual.intersection(&members).copied().filter(|it| *it != package.name).collect();
         wrong.extend(actual.difference(&allowed).map(|it| format!("{} must not depend on {it}", package.name)));
         wrong.extend(allowed.difference(&actual).map(|it| format!("{} no longer depends on {it}", package.name)));
@@ -157,15 +156,15 @@ fn wrong_owners(packages: &[Package]) -> Vec<String> {
     for (library, owners) in OWNERS {
         for package in packages {
             if package.dependencies.contains(library) && !owners.contains(&package.name.as_str()) {
-                wrong.push(format!("{} names {library}, which is for {owners:?}", package.name));
+                wrong.push(format!("{} depends on {library}, which only {owners:?} may use", package.name));
             }
         }
     }
     wrong
 }
 
-/// Returns the packages that the tests want otherwise than the programs: `cargo test` builds them, and all that is made of
-/// them, once more. The features are to be asked for in `tests/Cargo.toml`.
+/// Returns the packages whose features differ between binaries and tests. `cargo test` would rebuild them and their
+/// dependents. To fix this, enable the features in `tests/Cargo.toml`.
 fn built_twice(
     programs: &BTreeMap<String, BTreeSet<String>>,
     tests: &BTreeMap<String, BTreeSet<String>>,
@@ -180,11 +179,11 @@ fn impure(reached: &BTreeSet<String>) -> Vec<String> {
     IMPURE
         .iter()
         .filter(|library| reached.contains(**library))
-        .map(|library| format!("decisions reach {library}"))
+        .map(|library| format!("a pure crate depends on {library}"))
         .collect()
 }
 
-/// Which modules of one crate need each other in a circle, taking a module and all below it as one.
+/// Returns the dependency cycles among each crate's top-level modules.
 fn circles(files: &[File]) -> Vec<String> {
     let mut needs: BTreeMap<(&str, &str), BTreeSet<&str>> = BTreeMap::new();
     for file in files.iter().filter(|it| it.is("rs")) {
@@ -192,7 +191,7 @@ fn circles(files: &[File]) -> Vec<String> {
             continue;
         };
         let module = path.split(['/', '.']).next().unwrap_or_default();
-        // What only tests need is no part of the house, and the root names everything.
+        // Skip test code, and the crate root, which refers to every module.
         if !path.contains("test") && !matches!(module, "lib" | "main") {
             needs.entry((name, module)).or_default().extend(named(&file.text));
         }
@@ -218,7 +217,7 @@ fn circles(files: &[File]) -> Vec<String> {
     found.into_iter().collect()
 }
 
-/// The modules of its own crate that a source names, outside of its tests and of its comments.
+/// Returns the top-level modules that a source refers to, outside its tests and comments.
 fn named(text: &str) -> impl Iterator<Item = &str> {
     let code = text.split("#[cfg(test)]").next().unwrap_or_default();
     let code = code.lines().filter(|line| !line.trim_start().starts_with("//"));
@@ -230,7 +229,7 @@ fn named(text: &str) -> impl Iterator<Item = &str> {
 
 fn without_purpose(file: &File) -> Vec<String> {
     let bare = file.is("rs") && !file.text.starts_with("//! ");
-    if bare { vec![format!("{}:1: opens without `//!`", file.path)] } else { vec![] }
+    if bare { vec![format!("{}:1: does not start with `//!`", file.path)] } else { vec![] }
 }
 
 fn ignored_without_reason(file: &File) -> Vec<String> {
@@ -243,7 +242,7 @@ fn unfinished(file: &File) -> Vec<String> {
         let (words, calls) = UNFINISHED.split_at(3);
         words.iter().any(|word| has_word(line, word)) || calls.iter().any(|call| line.contains(call))
     };
-    // Prose may speak about unfinished work.
+    // Documentation may mention these markers.
     if file.is("md") { vec![] } else { file.lines_with(marked, "left unfinished") }
 }
 
@@ -254,21 +253,21 @@ fn names_a_registry(file: &File) -> Vec<String> {
     file.lines_with(named, "names a package registry")
 }
 
-/// The UI's own packages: at most twelve, so that somebody can know them all, each in one version.
+/// Checks that the UI has at most twelve direct packages, so that they stay reviewable, each pinned to one version.
 fn loose_packages(package: &Value) -> Vec<String> {
     const PACKAGES_MAX: usize = 12;
     let kinds = ["dependencies", "devDependencies", "optionalDependencies", "peerDependencies"];
     let named: Vec<_> = kinds.iter().filter_map(|it| package[it].as_object()).flatten().collect();
     let is_exact = |it: &str| it.split('.').count() == 3 && it.chars().all(|it| it.is_ascii_digit() || it == '.');
     let loose = named.iter().filter(|(_, version)| !is_exact(text(version)));
-    let mut wrong: Vec<_> = loose.map(|(name, version)| format!("{name} {version} is more than one version")).collect();
+    let mut wrong: Vec<_> = loose.map(|(name, version)| format!("{name} {version} is not an exact version")).collect();
     if named.len() > PACKAGES_MAX {
         wrong.push(format!("{} packages, at most {PACKAGES_MAX}", named.len()));
     }
     wrong
 }
 
-/// Features whose row does not end with a file in backticks, and the name of a test in it.
+/// Returns the feature rows that do not end with an existing file in backticks and a test in that file.
 fn without_test(features: &File, files: &[File]) -> Vec<String> {
     let is_shown = |row: &str| {
         let (_, shown) = row.trim_end_matches(['|', ' ']).rsplit_once("| `")?;
@@ -305,18 +304,18 @@ fn over_sources(rule: impl Fn(&File) -> Vec<String>) -> Vec<String> {
     files.iter().flat_map(rule).collect()
 }
 
-/// Returns every committed file that is text.
+/// Returns all committed text files.
 fn sources() -> Vec<File> {
     let paths = run("git", &["ls-files", "-z"]);
     let read = |path: &str| {
-        let text = std::fs::read_to_string(root().join(path)).ok()?; // An image, or not there yet.
+        let text = std::fs::read_to_string(root().join(path)).ok()?; // Binary or missing.
         Some(File { path: path.to_owned(), text })
     };
     paths.split('\0').filter_map(read).collect()
 }
 
 fn metadata() -> Value {
-    // Only what this platform is built of has been downloaded by now.
+    // Only this platform's dependencies have been downloaded.
     let platform = format!("{}-unknown-linux-gnu", std::env::consts::ARCH);
     let args = ["metadata", "--format-version", "1", "--locked", "--offline", "--filter-platform", &platform];
     serde_json::from_str(&run(env!("CARGO"), &args)).expect("cargo metadata is JSON")
@@ -334,7 +333,7 @@ fn packages(metadata: &Value) -> Vec<Package> {
         .collect()
 }
 
-/// Returns the names of all packages that `from` is built of, without what only its tests use.
+/// Returns the transitive dependencies of `from`, excluding dev-dependencies.
 fn reach(metadata: &Value, from: &str) -> BTreeSet<String> {
     let names: BTreeMap<_, _> =
         list(&metadata["packages"]).map(|package| (text(&package["id"]), text(&package["name"]))).collect();
@@ -352,7 +351,7 @@ fn reach(metadata: &Value, from: &str) -> BTreeSet<String> {
     seen.into_iter().map(|id| names[id].to_owned()).collect()
 }
 
-/// Returns the features with which each package is built; more than one set where it is built more than once.
+/// Returns each package's feature sets. A package that is built more than once has several.
 fn features(edges: &str) -> BTreeMap<String, BTreeSet<String>> {
     let args = ["tree", "--workspace", "--locked", "--offline", "--prefix", "none", "-e", edges, "-f", "{p}|{f}|"];
     let mut res: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
@@ -369,7 +368,7 @@ fn list(value: &Value) -> impl Iterator<Item = &Value> {
 }
 
 fn text(value: &Value) -> &str {
-    value.as_str().expect("a text")
+    value.as_str().expect("a string")
 }
 
 fn root() -> &'static Path {
@@ -382,7 +381,7 @@ fn run(program: &str, args: &[&str]) -> String {
     String::from_utf8(output.stdout).expect("UTF-8")
 }
 
-/// Planted faults: each rule must find them, and only them.
+/// Tests that each rule detects its violations and nothing else.
 mod planted {
     use super::*;
 
@@ -399,7 +398,7 @@ mod planted {
     }
 
     #[test]
-    fn an_edge_too_many_too_few_and_a_crate_without_place() {
+    fn detects_extra_missing_and_unlisted_dependencies() {
         assert_eq!(wrong_edges(&house()), NOTHING);
 
         let mut packages = house();
@@ -419,14 +418,14 @@ mod planted {
                 "ctl no longer depends on perf",
                 "ekiden no longer depends on cluster",
                 "store no longer depends on cluster",
-                "crate utils has no place in the house",
+                "crate utils is not listed in EDGES",
                 "crate cluster is gone",
             ]
         );
     }
 
     #[test]
-    fn a_feature_without_its_test() {
+    fn detects_feature_without_test() {
         let rows = "| A1 | one | `a.rs`: shows_it |\n| A2 | two | `a.rs`: shows_two |\n| A3 | three | `b.rs`: shows_it |\n| A4 |";
         let wrong = without_test(&file("f.md", rows), &[file("a.rs", "fn shows_it() {}")]);
         let places: Vec<_> = wrong.iter().map(|it| it.split(": ").next().unwrap_or_default()).collect();
@@ -434,13 +433,13 @@ mod planted {
     }
 
     #[test]
-    fn a_library_in_the_wrong_hands() {
+    fn detects_library_used_by_non_owner() {
         let packages = [package("agent", &["bollard", "consul-agent"]), package("ctl", &["bollard"])];
-        assert_eq!(wrong_owners(&packages), ["ctl names bollard, which is for [\"agent\", \"tests\"]"]);
+        assert_eq!(wrong_owners(&packages), ["ctl depends on bollard, which only [\"agent\", \"tests\"] may use"]);
     }
 
     #[test]
-    fn an_effect_behind_a_pure_library() {
+    fn detects_transitive_io_dependency() {
         let metadata = serde_json::json!({
             "workspace_members": ["c"],
             "packages": [
@@ -456,11 +455,11 @@ mod planted {
                 { "id": "a", "deps": [] },
             ] },
         });
-        assert_eq!(impure(&reach(&metadata, "cluster")), ["decisions reach tokio"]);
+        assert_eq!(impure(&reach(&metadata, "cluster")), ["a pure crate depends on tokio"]);
     }
 
     #[test]
-    fn a_library_that_tests_want_otherwise() {
+    fn detects_feature_mismatch() {
         let built = |features: &[&str]| {
             BTreeMap::from([("a v1".to_owned(), features.iter().map(|it| (*it).to_owned()).collect())])
         };
@@ -468,12 +467,12 @@ mod planted {
         tests.extend(BTreeMap::from([("only for tests".to_owned(), BTreeSet::new())]));
         assert_eq!(built_twice(&built(&["std"]), &tests), NOTHING);
         assert_eq!(built_twice(&built(&["std"]), &built(&["std,rng"])).len(), 1);
-        assert_eq!(built_twice(&built(&["std"]), &built(&["std", "std,rng"])).len(), 1, "for some of them");
+        assert_eq!(built_twice(&built(&["std"]), &built(&["std", "std,rng"])).len(), 1, "one of several builds differs");
         assert_eq!(built_twice(&built(&["std"]), &BTreeMap::new()).len(), 1);
     }
 
     #[test]
-    fn a_package_that_may_be_another_tomorrow_and_one_too_many() {
+    fn detects_unpinned_and_excess_packages() {
         let exact = serde_json::json!({ "dependencies": { "a": "1.2.3" }, "devDependencies": { "b": "10.0.1" } });
         assert_eq!(loose_packages(&exact), NOTHING);
         let loose = serde_json::json!({ "devDependencies": { "a": "^1.2.3", "b": "latest" } });
@@ -484,7 +483,7 @@ mod planted {
     }
 
     #[test]
-    fn modules_in_a_circle() {
+    fn detects_module_cycle() {
         let needs = |module: &str, others: &[&str]| {
             let names: Vec<_> = others.iter().map(|it| format!("use crate::{it}::Thing;\n")).collect();
             file(&format!("crates/a/src/{module}.rs"), &names.concat())
@@ -500,21 +499,21 @@ mod planted {
     }
 
     #[test]
-    fn a_source_without_purpose() {
-        assert_eq!(without_purpose(&file("a.rs", "use std::fs;\n")), ["a.rs:1: opens without `//!`"]);
+    fn detects_missing_module_comment() {
+        assert_eq!(without_purpose(&file("a.rs", "use std::fs;\n")), ["a.rs:1: does not start with `//!`"]);
         assert_eq!(without_purpose(&file("a.rs", "//! Files.\n")), NOTHING);
         assert_eq!(without_purpose(&file("a.toml", "[package]\n")), NOTHING);
     }
 
     #[test]
-    fn a_test_ignored_in_silence() {
+    fn detects_ignore_without_reason() {
         let silent = concat!("//! T.\n#[", "ignore]\nfn t() {}");
         assert_eq!(ignored_without_reason(&file("a.rs", silent)).len(), 1);
         assert_eq!(ignored_without_reason(&file("a.rs", "#[ignore = \"needs a second machine\"]")), NOTHING);
     }
 
     #[test]
-    fn work_left_for_later() {
+    fn detects_unfinished_markers() {
         let text = UNFINISHED.map(|mark| format!("    {mark} later\n")).concat();
         assert_eq!(unfinished(&file("a.rs", &text)).len(), UNFINISHED.len());
         assert_eq!(unfinished(&file("a.md", &text)), NOTHING);
@@ -522,7 +521,7 @@ mod planted {
     }
 
     #[test]
-    fn a_registry_by_its_host() {
+    fn detects_registry_host() {
         let text = REGISTRIES.map(|host| format!("see https://{host}/x\n")).concat();
         assert_eq!(names_a_registry(&file("docs/a.md", &text)).len(), REGISTRIES.len());
         let source = concat!("source = \"registry+https://github.com/rust-lang/crates", ".io-index\"\n");

@@ -1,4 +1,4 @@
-//! A group of apps that depend on each other: in order, with an end in any case, and touching nothing needlessly.
+//! Groups with dependencies: they deploy in order, always finish, and leave unaffected apps alone.
 
 use crate::harness::app::{with, with_image};
 use crate::harness::cluster::{Cluster, list, text};
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-/// Three layers: two databases, two services on them, two fronts on the services.
+/// Three layers: two databases, two services and two frontends.
 const APPS: [(&str, &[&str]); 6] = [
     ("/shop/db/main", &[]),
     ("/shop/db/cache", &[]),
@@ -36,7 +36,7 @@ fn app(id: &str, dependencies: &[&str], image: &str) -> Value {
     with_image(with(web(id, 1), fields), image)
 }
 
-/// The group, with other images for some apps.
+/// Returns the group, with some images overridden.
 fn shop(images: &[(&str, &str)]) -> Value {
     let image = |id: &str| images.iter().find(|it| it.0 == id).map_or("ekiden-demo:1", |it| it.1);
     let apps = |group: &str| -> Vec<Value> {
@@ -48,20 +48,20 @@ fn shop(images: &[(&str, &str)]) -> Value {
     json!({ "id": "/shop", "groups": groups })
 }
 
-/// When each app's container was started, by app.
+/// Returns each app's instance id and container start time.
 fn started(cluster: &Cluster) -> BTreeMap<String, (String, String)> {
     let tasks = cluster.get("/v2/tasks");
     let of = |task: &Value| {
         let id = text(&task["id"]);
         let container = id.rsplit_once('.').map_or(id, |it| it.1);
-        let started = docker::inspect(container).expect("it runs")["State"]["StartedAt"].take();
+        let started = docker::inspect(container).expect("the container exists")["State"]["StartedAt"].take();
         (text(&task["appId"]).to_owned(), (container.to_owned(), text(&started).to_owned()))
     };
     list(&tasks["tasks"]).map(of).collect()
 }
 
 #[test]
-fn a_group_in_three_layers_is_deployed_in_order_and_a_broken_update_is_taken_back() {
+fn layered_group_deploys_in_order_and_rolls_back() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -76,12 +76,12 @@ fn a_group_in_three_layers_is_deployed_in_order_and_a_broken_update_is_taken_bac
     let layer = |n: usize| APPS[2 * n..2 * n + 2].iter().map(|it| &before[it.0].1);
     for n in 0..2 {
         let (last, first) = (layer(n).max(), layer(n + 1).min());
-        assert!(last < first, "layer {n} was there before the next one began: {before:?}");
+        assert!(last < first, "layer {n} started before the next one: {before:?}");
     }
     let again = cluster.send("PUT", "/v2/groups/shop?dryRun=true", &shop(&[]));
-    assert_eq!(again.good()["steps"], json!([]), "what is there already is no change");
+    assert_eq!(again.good()["steps"], json!([]), "an unchanged group has no steps");
 
-    // An app in the middle is broken, and one that depends on it has changed as well.
+    // Break an app in the middle layer, and change one that depends on it.
     let broken = shop(&[("/shop/api/users", "ekiden-demo:never-healthy"), ("/shop/front/admin", "ekiden-demo:2")]);
     let steps = cluster.send("PUT", "/v2/groups/shop?dryRun=true", &broken).good();
     let actions: Vec<_> = list(&steps["steps"]).map(|it| text(&it["actions"][0]["app"]).to_owned()).collect();
@@ -93,12 +93,12 @@ fn a_group_in_three_layers_is_deployed_in_order_and_a_broken_update_is_taken_bac
         let report = cluster.get(&deployment);
         if report["status"] == "failed" { Ok(report) } else { Err(report) }
     });
-    figure("broken update of a group failed after", format!("{:?}", began.elapsed()));
+    figure("time until a broken group update fails", format!("{:?}", began.elapsed()));
     let why = report["waiting"][0].as_str().expect("a reason");
     assert!(why.starts_with("no progress for 8 s; /shop/api/users: "), "{why}");
     assert!(report["by"].is_string(), "it is rolled back: {report}");
     cluster.no_deployments();
-    assert_eq!(started(&cluster), before, "not one of the six containers was touched");
+    assert_eq!(started(&cluster), before, "none of the six containers was touched");
     for (app, _) in APPS {
         assert_eq!(cluster.app(app)["container"]["docker"]["image"], "ekiden-demo:1", "{app}");
     }

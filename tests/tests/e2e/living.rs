@@ -1,4 +1,4 @@
-//! No deployment wins that serves nobody: new instances live first, and nobody is judged by what it has not passed.
+//! The minimum healthy time: a broken version or health check never replaces working instances.
 
 use crate::harness::app::with;
 use crate::harness::cluster::{Cluster, text};
@@ -9,17 +9,17 @@ use std::time::Instant;
 
 const APP: &str = "/demo/web";
 
-/// The app, whose deployments are given up after a few seconds without progress, and rolled back.
+/// The app with a deadline of a few seconds and automatic rollback.
 fn impatient(fields: Value) -> Value {
     let labels = json!({ "EKIDEN_DEPLOYMENT_DEADLINE": "4", "EKIDEN_DEPLOYMENT_ROLLBACK": "true" });
     with(with(web(APP, 2), json!({ "labels": labels, "backoffFactor": 1 })), fields)
 }
 
-/// Waits for the end of a deployment that must fail; what it says of it. All the while these instances are there.
+/// Waits for a deployment to fail and returns the reason. The instances in `before` must keep running throughout.
 fn fails(cluster: &Cluster, deployment: &str, before: &[String]) -> String {
     let report = eventually("the deployment fails", seconds(60), || {
         let there: Vec<String> = cluster.tasks(APP).into_iter().map(|it| it.id).collect();
-        assert!(before.iter().all(|it| there.contains(it)), "{before:?} serve till then, there are {there:?}");
+        assert!(before.iter().all(|it| there.contains(it)), "{before:?} must keep running, but found {there:?}");
         let report = cluster.get(&format!("/v3/deployments/{deployment}"));
         if report["status"] == "failed" { Ok(report) } else { Err(report) }
     });
@@ -28,7 +28,7 @@ fn fails(cluster: &Cluster, deployment: &str, before: &[String]) -> String {
 }
 
 #[test]
-fn a_version_that_ends_soon_or_is_healthy_for_a_moment_only_replaces_nobody_and_says_how_it_ended() {
+fn short_lived_version_fails_without_replacing_instances() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -36,7 +36,7 @@ fn a_version_that_ends_soon_or_is_healthy_for_a_moment_only_replaces_nobody_and_
     let cluster = dev.cluster();
     let before: Vec<String> = cluster.deploy(&web(APP, 2)).into_iter().map(|it| it.id).collect();
 
-    // Without health checks, and with them: either way it is there for a moment, and gone.
+    // With or without health checks, the new version runs briefly and exits.
     for fields in [
         json!({ "args": ["--exit-after-ms", "1500"], "healthChecks": null }),
         json!({ "args": ["--exit-after-ms", "1600"] }),
@@ -47,7 +47,7 @@ fn a_version_that_ends_soon_or_is_healthy_for_a_moment_only_replaces_nobody_and_
         let deployments = cluster.get("/v3/deployments");
         let failed =
             deployments["deployments"].as_array().expect("a list").iter().rev().find(|it| it["status"] == "failed");
-        let failed = failed.unwrap_or_else(|| panic!("one has failed: {deployments}"));
+        let failed = failed.unwrap_or_else(|| panic!("no deployment failed: {deployments}"));
         let why = fails(&cluster, text(&failed["id"]), &before);
         assert!(why.contains("exited with code 1"), "{why}");
         cluster.no_deployments();
@@ -57,7 +57,7 @@ fn a_version_that_ends_soon_or_is_healthy_for_a_moment_only_replaces_nobody_and_
 }
 
 #[test]
-fn other_health_checks_that_are_wrong_take_nobody_down_and_right_ones_replace_nobody() {
+fn changing_health_checks_never_replaces_instances() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -83,7 +83,7 @@ fn other_health_checks_that_are_wrong_take_nobody_down_and_right_ones_replace_no
 }
 
 #[test]
-fn an_end_under_way_is_cut_short_by_another_kill() {
+fn second_kill_skips_grace_period() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -93,18 +93,18 @@ fn an_end_under_way_is_cut_short_by_another_kill() {
     let tasks = cluster.deploy(&with(web(APP, 1), stubborn));
     let container = tasks[0].instance().to_owned();
     let kill = || {
-        http::send(cluster.http, "DELETE", &format!("/v2/apps{APP}/tasks/{}", tasks[0].id), b"").expect("it answers")
+        http::send(cluster.http, "DELETE", &format!("/v2/apps{APP}/tasks/{}", tasks[0].id), b"").expect("a response")
     };
     assert_eq!(kill().status, 200);
-    eventually("it was told to end", seconds(10), || {
+    eventually("the task is being killed", seconds(10), || {
         let state = cluster.get(&format!("/v2/apps{APP}/tasks"))["tasks"][0]["state"].take();
         if state == "TASK_KILLING" { Ok(()) } else { Err(state) }
     });
     let began = Instant::now();
     kill();
-    eventually("it is gone", seconds(20), || match docker::inspect(&container) {
+    eventually("the container is gone", seconds(20), || match docker::inspect(&container) {
         Some(it) => Err(it["State"].to_string()),
         None => Ok(()),
     });
-    crate::harness::wait::figure("an end of 600 s, cut short after", format!("{:?}", began.elapsed()));
+    crate::harness::wait::figure("time to force a stop with a 600 s grace period", format!("{:?}", began.elapsed()));
 }

@@ -1,4 +1,4 @@
-//! Locks, pins and waiting for others, as teams meet them: by the command line, over a change of leader.
+//! Locks, pins and waiting for locks through the CLI, including across a failover.
 
 use crate::harness::app::with;
 use crate::harness::ekiden::{Said, verb};
@@ -8,7 +8,7 @@ use crate::harness::{Cluster, Dev, Tool, eventually, have, seconds, web};
 use serde_json::{Value, json};
 
 #[test]
-fn a_lock_keeps_others_out_over_a_change_of_leader_and_ends_by_itself() {
+fn lock_survives_failover_and_expires() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -35,7 +35,7 @@ fn a_lock_keeps_others_out_over_a_change_of_leader_and_ends_by_itself() {
     ends(&follower, 0, &["app", "scale", "/staging/web", "2", "--as", "anna", "--wait"]);
 
     ends(&follower, 0, &["lock", "/staging", "--for", "1s", "--as", "anna"]);
-    eventually("it ends by itself", seconds(30), || {
+    eventually("the lock expires", seconds(30), || {
         let said = verb(&follower, &["deploy", &update, "--as", "ben"]);
         if said.code == 0 { Ok(()) } else { Err(said.err) }
     });
@@ -44,7 +44,7 @@ fn a_lock_keeps_others_out_over_a_change_of_leader_and_ends_by_itself() {
 }
 
 #[test]
-fn what_was_gone_back_from_does_not_come_again_by_the_next_deploy() {
+fn rollback_pin_blocks_next_deploy() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -73,7 +73,7 @@ fn what_was_gone_back_from_does_not_come_again_by_the_next_deploy() {
 }
 
 #[test]
-fn a_deployment_waits_for_the_one_before_it() {
+fn change_waits_for_running_deployment() {
     if !have(&[Tool::Docker]) {
         return;
     }

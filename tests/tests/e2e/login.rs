@@ -1,4 +1,4 @@
-//! People who log in by an identity provider: a real one, by a browser and by the command line, through any member.
+//! OIDC single sign-on with a real provider, from a browser and from the CLI, through any server.
 
 use crate::browser::{is_set_up, sources};
 use crate::harness::cluster::{Cluster, text};
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
-/// The provider's process.
+/// The OIDC provider's process.
 struct Provider {
     process: Process,
     args: Vec<String>,
@@ -20,7 +20,7 @@ struct Provider {
 }
 
 impl Provider {
-    /// Lets people come back to the pages of these members. Its keys are new ones.
+    /// Starts the provider with fresh keys and these servers as redirect targets.
     fn start(at: SocketAddr, members: &[Cluster], log: &Path) -> Self {
         let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("openid/provider.mjs").display().to_string();
         let mut args = vec![script, Tool::Openid.path().display().to_string(), format!("http://{at}")];
@@ -36,7 +36,7 @@ impl Provider {
     }
 
     fn ready(&mut self) {
-        eventually("the provider answers", seconds(30), || {
+        eventually("the provider responds", seconds(30), || {
             self.process.check();
             http::get(self.at, "/.well-known/openid-configuration")
         });
@@ -48,7 +48,7 @@ fn launch(args: &[String], log: &Path) -> Process {
     Process::start("the identity provider", &Tool::Node.path(), &args, log)
 }
 
-/// Has a browser do what people do.
+/// Runs a login scenario in a browser.
 fn browse(task: &[&str]) {
     let script = sources().join("tests/login.mjs").display().to_string();
     let output = run(Tool::Node.path(), &[&[script.as_str()], task].concat());
@@ -56,13 +56,13 @@ fn browse(task: &[&str]) {
     assert!(output.status.success(), "{task:?}: {said}");
 }
 
-/// Logs in by the command line, which keeps the token in this file.
+/// Logs in with the CLI, storing the token in `file`.
 fn log_in(world: &World<3>, member: Cluster, file: &str) {
     let log = world.scratch.path("login.log");
     let _ = std::fs::remove_file(&log);
     let url = format!("http://{}", member.http);
     let mut login = Process::start("ekiden login", &ekiden(), &["login", "--url", &url, "--token-file", file], &log);
-    let address = eventually("it says where to type its code", seconds(20), || {
+    let address = eventually("the CLI prints the verification URL", seconds(20), || {
         let said = login.said();
         let address = said.lines().find_map(|it| it.strip_prefix("or open ")).map(str::to_owned);
         address.ok_or(said)
@@ -77,7 +77,7 @@ fn log_in(world: &World<3>, member: Cluster, file: &str) {
 }
 
 #[test]
-fn people_log_in_by_their_companys_provider_and_out_again() {
+fn oidc_login_and_logout() {
     if !have(&[Tool::Docker, Tool::Node, Tool::Openid, Tool::Chromium]) || !is_set_up() {
         return;
     }
@@ -94,18 +94,18 @@ fn people_log_in_by_their_companys_provider_and_out_again() {
     let mut world = World::<3>::set_up(IpAddr::from([127, 0, 0, 1]), &sections);
     world.agent("node-1", "node-1", "");
     world.has_nodes(1);
-    std::fs::remove_file(&secret).expect("it is there");
+    std::fs::remove_file(&secret).expect("remove the secret file");
     let leader = world.leader();
     let members = world.members.each_ref().map(|it| it.cluster);
     let (follower, other) = (members[(leader + 1) % 3], members[(leader + 2) % 3]);
-    if http::get(follower.http, "/ui/").expect("an answer").to_string().contains("make ui") {
-        skip("the web UI was not built into the program: run make ui and build again");
+    if http::get(follower.http, "/ui/").expect("a response").to_string().contains("make ui") {
+        skip("the binary was built without the web UI: run make ui and rebuild");
         return;
     }
 
-    // Without the provider nobody logs in, and is told so; tokens are as good as ever.
+    // While the provider is down, login fails with an explanation and tokens still work.
     let wish = json!({ "name": "root", "role": "admin" }).to_string();
-    let root = eventually("all members know what tokens are", seconds(20), || {
+    let root = eventually("all servers support tokens", seconds(20), || {
         let answer = http::send(follower.http, "POST", "/v3/tokens", wish.as_bytes()).map_err(|it| it.to_string())?;
         if answer.status == 201 { Ok(answer.json()) } else { Err(answer.to_string()) }
     });
@@ -126,12 +126,12 @@ fn people_log_in_by_their_companys_provider_and_out_again() {
     log_in(&world, follower, &token);
     let whoami = |member: &Cluster| verb(member, &["whoami", "--token-file", &token]).out;
     for member in &members {
-        eventually("it is good at every member", seconds(5), || match whoami(member) {
+        eventually("every server accepts the token", seconds(5), || match whoami(member) {
             it if it == "anna@pay.example, deployer of /pay\n" => Ok(()),
             it => Err(it),
         });
     }
-    // It has other keys now, and nobody has told the members.
+    // Restarting the provider rotates its keys without notifying the servers.
     provider.process.kill_hard();
     provider.start_again();
     let second = world.scratch.path("second").display().to_string();
@@ -143,7 +143,7 @@ fn people_log_in_by_their_companys_provider_and_out_again() {
     let said = verb(&follower, &["logout", "--everywhere", "--token-file", &second]);
     assert_eq!(said.code, 0, "{}", said.err);
     for member in &members {
-        eventually("it is good for nothing", seconds(5), || match whoami(member) {
+        eventually("the token is revoked", seconds(5), || match whoami(member) {
             it if it.starts_with("nobody") => Ok(()),
             it => Err(it),
         });

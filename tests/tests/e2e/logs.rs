@@ -1,5 +1,5 @@
-//! What containers wrote: read through any member, merged over nodes, also when they are gone; and the same as plain files
-//! on the node.
+//! Container logs: read through any server, merged across nodes, kept after the container is gone, and stored as plain
+//! files on the node.
 
 use crate::harness::cluster::{Cluster, Task};
 use crate::harness::ekiden::verb;
@@ -14,16 +14,16 @@ use std::time::Duration;
 
 const APP: &str = "/logs/web";
 
-/// Has a task's program write a line of its own, and waits until the engine has it: by its clock lines are in order.
+/// Makes a task log a line, and waits until Docker has it, so that the timestamps are in order.
 fn write(task: &Task, word: &str) {
-    http::get(task.address(), &format!("/{word}")).expect("it answers");
-    eventually("the engine has the line", seconds(10), || {
+    http::get(task.address(), &format!("/{word}")).expect("the instance responds");
+    eventually("Docker has the line", seconds(10), || {
         let log = of_docker(task.instance());
         if log.contains(word) { Ok(()) } else { Err(log) }
     });
 }
 
-/// The lines that `ekiden logs` prints with these arguments.
+/// Returns the output lines of `ekiden logs`.
 #[track_caller]
 fn lines(cluster: &Cluster, args: &[&str]) -> Vec<String> {
     let said = verb(cluster, &[&["logs"], args].concat());
@@ -34,19 +34,19 @@ fn lines(cluster: &Cluster, args: &[&str]) -> Vec<String> {
 #[track_caller]
 fn text(cluster: &Cluster, query: &str) -> String {
     let request = http::request("GET", &format!("/v3/logs?{query}"), &[("accept", "text/plain")], b"");
-    let answer: Answer = http::exchange(cluster.http, &request).expect("it answers");
+    let answer: Answer = http::exchange(cluster.http, &request).expect("a response");
     assert_eq!(answer.status, 200, "{}", answer.text());
     answer.text()
 }
 
-/// What Docker has of a container.
+/// Returns the output of `docker logs`.
 fn of_docker(container: &str) -> String {
     let output = run("docker", &["logs", &docker::container_of(container)]);
     String::from_utf8(output.stdout).expect("UTF-8")
 }
 
 #[test]
-fn lines_of_all_instances_are_found_through_any_member_also_when_they_are_gone() {
+fn logs_are_merged_through_any_server_and_outlive_containers() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -62,7 +62,7 @@ fn lines_of_all_instances_are_found_through_any_member_also_when_they_are_gone()
     for n in 0..6 {
         write(&tasks[n % 2], &format!("hello-{n}"));
     }
-    // Through a member that does not lead, in the order in which they were written, whichever node has them.
+    // Read through a follower. Lines from both nodes are merged in order.
     let told = eventually("all lines are there", seconds(20), || {
         let told = lines(&other, &[APP, "--grep", "hello-", "--no-names"]);
         if told.len() == 6 { Ok(told) } else { Err(format!("{told:?}")) }
@@ -70,21 +70,21 @@ fn lines_of_all_instances_are_found_through_any_member_also_when_they_are_gone()
     for (n, line) in told.iter().enumerate() {
         assert!(line.starts_with(&format!("GET /hello-{n} ")), "{told:?}");
     }
-    assert_eq!(lines(&other, &["/logs", "--grep", "hello-", "--tail", "2", "--no-names"]), told[4..], "of the group");
+    assert_eq!(lines(&other, &["/logs", "--grep", "hello-", "--tail", "2", "--no-names"]), told[4..], "logs of the group");
     let one = lines(&other, &["--instance", &tasks[0].id, "--grep", "hello-", "--no-names"]);
     assert_eq!(one, [&told[0][..], &told[2], &told[4]]);
     assert!(!lines(&other, &[APP, "--grep", "hello-", "--invert"]).iter().any(|it| it.contains("hello-")));
 
-    // A download has what Docker has, to the byte; so has the file on the node.
+    // A download matches Docker's log byte for byte, and so does the file on the node.
     for task in &tasks {
-        eventually("it is what Docker has", seconds(10), || {
+        eventually("the log matches Docker's", seconds(10), || {
             let (ours, dockers) =
                 (text(&leading, &format!("instance={}&stream=stdout", task.id)), of_docker(task.instance()));
             if ours == dockers && !ours.is_empty() { Ok(()) } else { Err(format!("{ours:?} and {dockers:?}")) }
         });
     }
 
-    // Who follows is told what comes, once, also while the leader changes.
+    // A followed stream delivers each line once, even across a failover.
     let mut follower = Follower::open(&other, &format!("app={APP}&follow=true&tail=0&grep=after-"));
     write(&tasks[1], "after-0");
     assert_eq!(follower.line(), "after-0");
@@ -92,16 +92,16 @@ fn lines_of_all_instances_are_found_through_any_member_also_when_they_are_gone()
     let place = follower.ends();
     let mut again = Follower::again(&world, leader, &format!("app={APP}&follow=true&grep=after-"), &place);
     write(&tasks[0], "after-1");
-    assert_eq!(again.line(), "after-1", "nothing twice");
+    assert_eq!(again.line(), "after-1", "no line is repeated");
     world.start_again(leader);
 
-    // They are gone, and their lines are not.
-    eventually("the app goes", seconds(40), || {
+    // The logs outlive the containers.
+    eventually("the app is removed", seconds(40), || {
         let said = verb(&other, &["app", "remove", APP, "--yes", "--wait"]);
         if said.code == 0 { Ok(()) } else { Err(format!("{said:?}")) }
     });
-    // Where the leader changed meanwhile, the last of them may go a moment later.
-    eventually("its containers go", seconds(20), || match &docker::containers(&world.id)[..] {
+    // After a failover, the last container may be removed a little later.
+    eventually("the containers are removed", seconds(20), || match &docker::containers(&world.id)[..] {
         [] => Ok(()),
         left => Err(format!("{left:?}")),
     });
@@ -109,13 +109,13 @@ fn lines_of_all_instances_are_found_through_any_member_also_when_they_are_gone()
     let files: Vec<String> =
         ["first", "second"].iter().flat_map(|it| kept(&world.scratch.path(it).join("logs/logs_web"))).collect();
     assert_eq!(files.len(), 2, "{files:?}");
-    assert!(files.iter().all(|it| it.contains("hello-")), "the same in plain files: {files:?}");
+    assert!(files.iter().all(|it| it.contains("hello-")), "the plain files have the same lines: {files:?}");
     let nothing = verb(&other, &["logs", "/nothing"]);
     assert_eq!(nothing.code, 66, "{nothing:?}");
 }
 
 #[test]
-fn what_ended_a_moment_ago_is_there_to_the_last_byte() {
+fn exited_container_log_is_complete() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -130,12 +130,12 @@ fn what_ended_a_moment_ago_is_there_to_the_last_byte() {
     app["args"] = Value::Null;
     app.as_object_mut().expect("an app").retain(|_, it| !it.is_null());
     cluster.post("/v2/apps", &app);
-    let failed = eventually("it fails", seconds(30), || {
+    let failed = eventually("the instance fails", seconds(30), || {
         let failure = cluster.app("/dies")["lastTaskFailure"].take();
         if failure.is_null() { Err(failure) } else { Ok(failure) }
     });
     let task = failed["taskId"].as_str().expect("a task").to_owned();
-    eventually("all that it wrote", seconds(10), || {
+    eventually("the log is complete", seconds(10), || {
         let told = text(&cluster, &format!("instance={task}"));
         let told: Vec<_> = told.lines().collect();
         if told.len() == 2_001 && told[1_999] == "line 2000" && told[2_000] == "the last word" {
@@ -147,7 +147,7 @@ fn what_ended_a_moment_ago_is_there_to_the_last_byte() {
 }
 
 #[test]
-fn the_lines_of_an_instance_that_ended_an_hour_ago_are_found_and_those_of_yesterday_are_gone() {
+fn logs_are_kept_for_an_hour_and_expire_after_a_day() {
     if !have(&[Tool::Docker, Tool::Faketime]) {
         return;
     }
@@ -163,14 +163,14 @@ fn the_lines_of_an_instance_that_ended_an_hour_ago_are_found_and_those_of_yester
         write(task, "long-ago");
     }
     cluster.remove(APP);
-    eventually("its containers go", seconds(40), || match &docker::containers(&world.id)[..] {
+    eventually("the containers are removed", seconds(40), || match &docker::containers(&world.id)[..] {
         [] => Ok(()),
         left => Err(format!("{left:?}")),
     });
 
     world.goes_on_later("1h");
     world.has_nodes(2);
-    eventually("both nodes tell", seconds(20), || {
+    eventually("both nodes return their lines", seconds(20), || {
         let found = text(&cluster, &format!("app={APP}&grep=long-ago"));
         if found.lines().count() == 2 { Ok(()) } else { Err(found) }
     });
@@ -182,19 +182,19 @@ fn the_lines_of_an_instance_that_ended_an_hour_ago_are_found_and_those_of_yester
 
     world.goes_on_later("25h");
     world.has_nodes(2);
-    eventually("what is a day old is gone", seconds(60), || {
+    eventually("day-old logs are deleted", seconds(60), || {
         let left = text(&cluster, &format!("app={APP}"));
         if left.is_empty() { Ok(()) } else { Err(left) }
     });
 }
 
-/// The contents of the logs in a directory.
+/// Returns the contents of the log files in a directory.
 fn kept(dir: &Path) -> Vec<String> {
     let files = std::fs::read_dir(dir).into_iter().flatten().flatten().map(|it| it.path());
     files.filter(|it| !it.is_symlink()).map(|it| std::fs::read_to_string(it).expect("a log")).collect()
 }
 
-/// A stream of lines, as browsers read it.
+/// A server-sent event stream of log lines.
 struct Follower {
     from: BufReader<std::net::TcpStream>,
     place: String,
@@ -202,20 +202,20 @@ struct Follower {
 
 impl Follower {
     fn open(cluster: &Cluster, query: &str) -> Self {
-        let stream = http::open(cluster.http, &format!("/v3/logs?{query}"), &[]).expect("it answers");
+        let stream = http::open(cluster.http, &format!("/v3/logs?{query}"), &[]).expect("open log stream");
         stream.set_read_timeout(Some(Duration::from_secs(20))).expect("a socket");
         let mut follower = Self { from: BufReader::new(stream), place: String::new() };
-        let head = follower.next().expect("an answer");
+        let head = follower.next().expect("a response");
         assert!(head.contains("200"), "{head}");
-        // Once all that was written before is told, it says so.
-        while !follower.next().expect("it goes on").starts_with("data: ") {}
+        // The first event marks the end of the backlog.
+        while !follower.next().expect("the stream stays open").starts_with("data: ") {}
         follower
     }
 
-    /// Behind a place, through whichever member has a leader again.
+    /// Resumes after the event id `place`, through a surviving server.
     fn again(world: &World<3>, dead: usize, query: &str, place: &str) -> Self {
         let alive = &world.members[(dead + 1) % 3].cluster;
-        eventually("another member leads", seconds(20), || {
+        eventually("a new leader is elected", seconds(20), || {
             let stream = http::open(alive.http, &format!("/v3/logs?{query}"), &[("last-event-id", place)])?;
             stream.set_read_timeout(Some(Duration::from_secs(20)))?;
             let mut follower = Self { from: BufReader::new(stream), place: place.to_owned() };
@@ -232,11 +232,11 @@ impl Follower {
         (n > 0).then_some(line)
     }
 
-    /// The word of the next line that is told.
+    /// Returns the marker word of the next log line.
     #[track_caller]
     fn line(&mut self) -> String {
         loop {
-            let line = self.next().expect("it goes on");
+            let line = self.next().expect("the stream stays open");
             if let Some(id) = line.strip_prefix("id: ") {
                 id.trim().clone_into(&mut self.place);
             }
@@ -248,7 +248,7 @@ impl Follower {
         }
     }
 
-    /// Reads to its end, and returns the place behind all that was told.
+    /// Reads until the stream closes and returns the last event id.
     fn ends(mut self) -> String {
         while let Some(line) = self.next() {
             if let Some(id) = line.strip_prefix("id: ") {

@@ -1,13 +1,9 @@
-//! The whole, as its users meet it: the real program, the real Docker engine, real Consul, Prometheus and the client
-//! that Marathon's users have.
+//! End-to-end tests with the real binary, Docker, Consul, Prometheus and the Python Marathon client.
 //!
-//! | read | to learn |
-//! |---|---|
-//! | [`harness`] | how a test starts a cluster, asks it, waits for it and cleans up after it |
-//! | the other modules | what is promised, one part of it each |
+//! [`harness`] starts, queries and cleans up clusters. Each other module tests one feature.
 //!
-//! Each test has a cluster of its own on free ports of the loopback, and removes that cluster's containers. What a
-//! machine lacks skips the tests that need it, and says so; with `EKIDEN_E2E=require` it fails them.
+//! Every test has its own cluster on free loopback ports and removes that cluster's containers. A test whose tools are
+//! missing is skipped with a message, or fails with `EKIDEN_E2E=require`.
 
 mod backups;
 mod bad_days;

@@ -1,4 +1,4 @@
-//! Members and agents as processes of their own: what happens when one of them dies, hangs or lies.
+//! Failures of servers and agents that run as separate processes.
 
 use crate::harness::cluster::{Cluster, Task, text};
 use crate::harness::wait::{figure, timed};
@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::time::Instant;
 
 #[test]
-fn a_killed_leader_is_replaced_and_its_deployment_completes() {
+fn deployment_completes_after_leader_is_killed() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -22,7 +22,7 @@ fn a_killed_leader_is_replaced_and_its_deployment_completes() {
     followers_pass_requests_on(&world, leader);
 
     follower.post("/v2/apps", &web("/web", 6));
-    eventually("the deployment is half way", seconds(30), || {
+    eventually("the deployment is in progress", seconds(30), || {
         let staged = follower.app("/web")["tasks"].as_array().map_or(0, Vec::len);
         if staged >= 2 { Ok(()) } else { Err(staged) }
     });
@@ -30,43 +30,43 @@ fn a_killed_leader_is_replaced_and_its_deployment_completes() {
     world.members[leader].process.kill_hard();
     let killed = Instant::now();
     let took = world.accepts_a_write(leader, "/first");
-    figure("a write accepted after kill -9 of the leader", format!("{took:?}"));
+    figure("time to accept a write after kill -9 of the leader", format!("{took:?}"));
     assert!(took < seconds(10), "{took:?}");
 
     let tasks = follower.settled("/web", 6);
-    figure("the deployment complete after kill -9 of the leader", format!("{:?}", killed.elapsed()));
+    figure("time to finish the deployment after kill -9 of the leader", format!("{:?}", killed.elapsed()));
     assert_eq!(hosts_of(&follower, &tasks), BTreeSet::from(["node-1".to_owned(), "node-2".to_owned()]));
     assert_eq!(docker::running(&world.id).len(), 6);
 
     world.start_again(leader);
     let new_leader = world.leader();
-    eventually("the member that was killed has caught up", seconds(20), || {
+    eventually("the restarted server has caught up", seconds(20), || {
         let applied = world.members.each_ref().map(|it| it.cluster.metric("ekiden_raft_applied_index"));
         let all = world.members.each_ref().map(|it| it.cluster.get("/v2/apps?embed=apps.tasks"));
         let is_same = applied[0] > 0 && applied.iter().all(|it| *it == applied[0]);
         if is_same && all.iter().all(|it| *it == all[0]) { Ok(()) } else { Err(format!("{applied:?} {all:?}")) }
     });
-    assert_ne!(new_leader, leader, "it comes back as a follower");
-    assert_eq!(follower.settled("/web", 6), tasks, "and nothing was touched");
+    assert_ne!(new_leader, leader, "the old leader rejoins as a follower");
+    assert_eq!(follower.settled("/web", 6), tasks, "no instance was replaced");
 
-    // And once more, with the one that came back among those that vote.
+    // Fail over again, now that the restarted server is needed for a quorum.
     world.members[new_leader].process.kill_hard();
     let took = world.accepts_a_write(new_leader, "/second");
-    figure("a write accepted after kill -9 of the next leader", format!("{took:?}"));
+    figure("time to accept a write after kill -9 of the next leader", format!("{took:?}"));
     world.start_again(new_leader);
     let apps = world.members[leader].cluster.get("/v2/apps");
     let ids: Vec<&str> = apps["apps"].as_array().expect("a list").iter().map(|it| text(&it["id"])).collect();
-    assert_eq!(ids, ["/first", "/second", "/web"], "what was acknowledged is there");
+    assert_eq!(ids, ["/first", "/second", "/web"], "acknowledged writes survive");
 }
 
 #[test]
-fn leadership_moves_on_request_and_each_member_logs_as_it_is_told() {
+fn leader_steps_down_and_log_levels_are_per_server() {
     if !have(&[Tool::Docker]) {
         return;
     }
     let world = World::<3>::start();
     for it in &world.members {
-        eventually("each member answers", seconds(20), || http::get(it.cluster.http, "/ping"));
+        eventually("every server responds", seconds(20), || http::get(it.cluster.http, "/ping"));
     }
     let leader = world.leader();
     let follower = world.members[(leader + 1) % 3].cluster;
@@ -75,23 +75,23 @@ fn leadership_moves_on_request_and_each_member_logs_as_it_is_told() {
         if answer.status == 200 { Ok(()) } else { Err(answer.to_string()) }
     });
     let began = Instant::now();
-    let answer = http::send(follower.http, "DELETE", "/v2/leader", b"").expect("an answer");
+    let answer = http::send(follower.http, "DELETE", "/v2/leader", b"").expect("a response");
     assert_eq!(answer.json(), json!({ "message": "Leadership abdicated" }), "{answer}");
-    assert_ne!(world.leader(), leader, "another one leads");
-    figure("leadership handed over on request", format!("{:?}", began.elapsed()));
-    assert_eq!(follower.post("/v2/apps", &web("/web", 0))["id"], "/web", "and changes are taken");
+    assert_ne!(world.leader(), leader, "another server is the leader");
+    figure("time to step down", format!("{:?}", began.elapsed()));
+    assert_eq!(follower.post("/v2/apps", &web("/web", 0))["id"], "/web", "writes are accepted");
 
     let change = json!({ "logger": "api", "level": "debug", "durationSeconds": 600 });
     assert_eq!(follower.post("/logging", &change), change);
     assert_eq!(follower.get("/logging")["api"], "debug");
     let other = world.members[leader].cluster.get("/logging");
-    assert_eq!((&other["ROOT"], other.get("api")), (&json!("info"), None), "each for itself");
+    assert_eq!((&other["ROOT"], other.get("api")), (&json!("info"), None), "log levels are per server");
     let document = follower.get("/v3/openapi.json");
     assert_eq!(document["openapi"], "3.0.3");
 }
 
 #[test]
-fn two_agents_with_one_name_are_told_apart_and_the_second_is_refused() {
+fn rejects_second_agent_with_same_name() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -101,16 +101,16 @@ fn two_agents_with_one_name_are_told_apart_and_the_second_is_refused() {
     let cluster = world.members[0].cluster;
     let tasks = cluster.deploy(&web("/web", 2));
     world.agent("second", "node-1", "");
-    eventually("the second is told that its name is taken", seconds(20), || {
+    eventually("the second agent logs the name conflict", seconds(20), || {
         let said = world.agents[1].said();
         if said.contains("node-1") && said.contains("another agent") { Ok(()) } else { Err(said) }
     });
-    assert_eq!(cluster.settled("/web", 2), tasks, "the first one's instances are left alone");
+    assert_eq!(cluster.settled("/web", 2), tasks, "the first agent's instances are untouched");
     assert_eq!(cluster.get("/v3/nodes")["nodes"].as_array().map(Vec::len), Some(1));
 }
 
 #[test]
-fn a_lost_node_is_replaced_and_what_is_surplus_ends_when_it_returns() {
+fn lost_node_is_replaced_and_surplus_stops_on_return() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -130,8 +130,8 @@ fn a_lost_node_is_replaced_and_what_is_surplus_ends_when_it_returns() {
         let seen = format!("{} {} {now:?}", status(0), status(1));
         if status(1) == "lost" && on_first == 4 && now.iter().all(|it| it.healthy) { Ok(()) } else { Err(seen) }
     });
-    figure("instances of a lost node replaced", format!("{took:?}"));
-    assert_eq!(docker::running(&world.id).len(), 6, "its own ones run on: they were only not heard of");
+    figure("time to replace the instances of a lost node", format!("{took:?}"));
+    assert_eq!(docker::running(&world.id).len(), 6, "the lost node's containers keep running");
 
     world.agents[1].signal("CONT");
     eventually("the node is back", seconds(20), || {
@@ -139,14 +139,14 @@ fn a_lost_node_is_replaced_and_what_is_surplus_ends_when_it_returns() {
         if nodes["nodes"][1]["status"] == "ready" { Ok(()) } else { Err(nodes) }
     });
     cluster.settled("/web", 4);
-    eventually("there are no more than wanted", seconds(30), || {
+    eventually("the surplus instances have stopped", seconds(30), || {
         let n = docker::running(&world.id).len();
         if n == 4 { Ok(()) } else { Err(n) }
     });
 }
 
 #[test]
-fn a_forgotten_node_s_certificate_is_worth_nothing_until_it_is_invited_again() {
+fn removed_node_is_rejected_until_it_rejoins() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -161,12 +161,12 @@ fn a_forgotten_node_s_certificate_is_worth_nothing_until_it_is_invited_again() {
     });
     assert_eq!(cluster.send("DELETE", "/v3/nodes/node-1", &Value::Null).status, 204);
     world.agents[0].signal("CONT");
-    eventually("the agent says what to do", seconds(20), || {
+    eventually("the agent logs how to rejoin", seconds(20), || {
         let said = world.agents[0].said();
         if said.contains("was revoked") && said.contains("invite agent --node-id ") { Ok(()) } else { Err(said) }
     });
     world.restart_agent(0);
-    eventually("nor is it taken in after its restart", seconds(20), || {
+    eventually("the agent is still rejected after a restart", seconds(20), || {
         let said = world.agents[0].said();
         if said.matches("was revoked").count() > 1 { Ok(()) } else { Err(said) }
     });
@@ -176,7 +176,7 @@ fn a_forgotten_node_s_certificate_is_worth_nothing_until_it_is_invited_again() {
 }
 
 #[test]
-fn certificates_are_renewed_in_time_and_those_that_ran_out_cost_no_container() {
+fn certificates_renew_and_expiry_stops_no_container() {
     if !have(&[Tool::Docker, Tool::Faketime]) {
         return;
     }
@@ -187,7 +187,7 @@ fn certificates_are_renewed_in_time_and_those_that_ran_out_cost_no_container() {
     cluster.deploy(&web("/web", 2));
     let containers = docker::running(&world.id);
 
-    // They are good for 30 days: on the fortieth only who has renewed his on the twentieth is let in.
+    // Certificates are valid for 30 days, so day 40 works only if they were renewed on day 20.
     for (n, day) in (1..).zip(["20d", "40d"]) {
         world.goes_on_later(day);
         eventually("the agent renews its certificate", seconds(40), || {
@@ -197,11 +197,11 @@ fn certificates_are_renewed_in_time_and_those_that_ran_out_cost_no_container() {
     }
 
     world.goes_on_later("80d");
-    eventually("members whose certificates ran out elect a leader, who hears no agent", seconds(60), || {
+    eventually("servers with expired certificates elect a leader, which marks the node lost", seconds(60), || {
         let nodes = http::get(cluster.http, "/v3/nodes").map_err(|it| it.to_string())?;
         if nodes.json()["nodes"][0]["status"] == "lost" { Ok(()) } else { Err(nodes.to_string()) }
     });
-    eventually("the agent says what to do", seconds(20), || {
+    eventually("the agent logs how to rejoin", seconds(20), || {
         let said = world.agents[0].said();
         if said.contains("not good any more") && said.contains("invite agent --node-id ") { Ok(()) } else { Err(said) }
     });
@@ -212,7 +212,7 @@ fn certificates_are_renewed_in_time_and_those_that_ran_out_cost_no_container() {
 }
 
 #[test]
-fn an_agent_finds_members_that_came_after_its_configuration_was_written() {
+fn agent_discovers_servers_added_later() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -220,27 +220,27 @@ fn an_agent_finds_members_that_came_after_its_configuration_was_written() {
     world.agent("node-1", "node-1", "");
     world.has_nodes(1);
     let (mut process, second) = world.another_member("member-2");
-    eventually("the second member votes", seconds(30), || {
+    eventually("the second server is a voter", seconds(30), || {
         process.check();
         let members = http::get(second.http, "/v3/members").map_err(|it| it.to_string())?.json();
         let votes = |it: &&Value| it["state"]["role"] == "voter";
         let n = members["members"].as_array().into_iter().flatten().filter(votes).count();
         if n == 2 { Ok(()) } else { Err(members.to_string()) }
     });
-    // Who has only just begun to vote may not be counted on yet.
-    eventually("the first one is not needed any more", seconds(20), || {
+    // Retry, because a new voter may not count towards the quorum yet.
+    eventually("the first server is removed", seconds(20), || {
         let answer = second.send("DELETE", "/v3/members/1", &Value::Null);
         if answer.status == 204 { Ok(()) } else { Err(answer) }
     });
     world.members[0].process.ends(seconds(30));
-    eventually("the agent goes on with the second", seconds(30), || {
+    eventually("the agent switches to the second server", seconds(30), || {
         let said = world.agents[0].said();
         let kept = std::fs::read_to_string(world.scratch.path("node-1").join("identity/members")).unwrap_or_default();
         if kept.contains("\"2\"") && !kept.contains("\"1\"") { Ok(()) } else { Err(format!("{kept}: {said}")) }
     });
-    // Its configuration names the first member, and nobody else.
+    // The agent's config file lists only the first server.
     world.restart_agent(0);
-    eventually("it runs what the second member has it run", seconds(30), || {
+    eventually("the second server accepts an app", seconds(30), || {
         let answer = http::send(second.http, "POST", "/v2/apps", web("/web", 1).to_string().as_bytes());
         let answer = answer.map_err(|it| it.to_string())?;
         if matches!(answer.status, 201 | 409) { Ok(()) } else { Err(answer.to_string()) }
@@ -261,7 +261,7 @@ fn followers_pass_requests_on(world: &World<3>, leader: usize) {
         assert!(told.header("x-marathon-via").is_none() && told.text().contains(&id), "{}", told.text());
         world.members[leader].cluster.no_deployments();
         world.members[leader].cluster.remove(&id);
-        let redirected = http::get(follower.http, "/v2/events").expect("an answer");
+        let redirected = http::get(follower.http, "/v2/events").expect("a response");
         assert_eq!(redirected.status, 302);
         assert_eq!(redirected.header("location"), Some(&*format!("{leader_url}/v2/events")));
     }
@@ -271,7 +271,7 @@ fn hosts_of(cluster: &Cluster, tasks: &[Task]) -> BTreeSet<String> {
     tasks.iter().map(|it| node_of(cluster, it)).collect()
 }
 
-/// The node that a task is on.
+/// Returns the name of a task's node.
 fn node_of(cluster: &Cluster, task: &Task) -> String {
     let nodes = cluster.get("/v3/nodes");
     let names: Vec<&str> = nodes["nodes"].as_array().expect("a list").iter().map(|it| text(&it["name"])).collect();

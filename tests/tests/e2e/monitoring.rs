@@ -1,5 +1,4 @@
-//! What operators get for their Prometheus and their Grafana: it works as it is, and knows nothing that the program does
-//! not print.
+//! Checks that the shipped Prometheus and Grafana files work unmodified and use only metrics that Ekiden exports.
 
 use crate::harness::process::{Process, Scratch, free_ports, run};
 use crate::harness::world::World;
@@ -21,11 +20,11 @@ fn read(path: &str) -> String {
 
 const DASHBOARDS: [&str; 4] = ["overview", "app", "node", "control-plane"];
 
-/// All queries of a dashboard, by the panel's title, as Grafana would ask for this app and this node.
+/// Returns a dashboard's queries by panel title, with the app and node variables substituted.
 fn queries(name: &str) -> BTreeMap<String, String> {
     let dashboard: Value = serde_json::from_str(&read(&format!("grafana/{name}.json"))).expect("JSON");
     let variables = dashboard["templating"]["list"].as_array().expect("variables");
-    assert!(variables.iter().any(|it| it["type"] == "datasource"), "{name} is for any Prometheus");
+    assert!(variables.iter().any(|it| it["type"] == "datasource"), "{name} has a datasource variable");
     let mut found = BTreeMap::new();
     for panel in dashboard["panels"].as_array().expect("panels") {
         for target in panel["targets"].as_array().into_iter().flatten() {
@@ -40,15 +39,15 @@ fn queries(name: &str) -> BTreeMap<String, String> {
     found
 }
 
-/// The expressions of the alerts, as Prometheus has read them.
+/// Returns the alert rules as Prometheus has loaded them.
 fn alerts(prometheus: SocketAddr) -> BTreeMap<String, Value> {
-    let rules = http::get(prometheus, "/api/v1/rules").expect("it answers").json();
+    let rules = http::get(prometheus, "/api/v1/rules").expect("Prometheus responds").json();
     let groups = rules["data"]["groups"].as_array().expect("groups");
     let rules = groups.iter().flat_map(|it| it["rules"].as_array().expect("rules"));
     rules.map(|it| (it["name"].as_str().expect("a name").to_owned(), it.clone())).collect()
 }
 
-/// What a query says now.
+/// Runs an instant query.
 fn ask(prometheus: SocketAddr, query: &str) -> Result<Vec<Value>, String> {
     let query = query.bytes().fold(String::new(), |mut text, it| {
         let _ = if it.is_ascii_alphanumeric() { write!(text, "{}", it as char) } else { write!(text, "%{it:02X}") };
@@ -61,7 +60,7 @@ fn ask(prometheus: SocketAddr, query: &str) -> Result<Vec<Value>, String> {
     }
 }
 
-/// Our metrics that a text names; of a histogram its own name.
+/// Returns the Ekiden metrics that a text mentions, without histogram suffixes.
 fn named(text: &str) -> BTreeSet<String> {
     let words = text.split(|it: char| !it.is_ascii_alphanumeric() && it != '_');
     let ours = words.filter(|it| it.starts_with("ekiden_"));
@@ -73,7 +72,7 @@ fn named(text: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn alerts_fire_when_they_should_and_not_before() {
+fn alert_rules_pass_promtool() {
     if !have(&[Tool::Promtool]) {
         return;
     }
@@ -91,7 +90,7 @@ fn alerts_fire_when_they_should_and_not_before() {
 }
 
 #[test]
-fn every_query_of_every_dashboard_has_an_answer_and_every_alert_runs() {
+fn dashboard_queries_return_data_and_alerts_evaluate() {
     if !have(&[Tool::Docker, Tool::Consul, Tool::Prometheus]) {
         return;
     }
@@ -110,7 +109,7 @@ fn every_query_of_every_dashboard_has_an_answer_and_every_alert_runs() {
     app["constraints"] = json!([["hostname", "UNIQUE"]]);
     cluster.deploy(&app);
 
-    // The file as it is, but for the addresses.
+    // Use the shipped file, changing only addresses and intervals.
     let members = world.members.each_ref().map(|it| it.cluster.http.to_string());
     let agents = ports.map(|it| format!("127.0.0.1:{it}"));
     let mut config = read("prometheus/prometheus.yml").replace("scrape_interval: 15s", "scrape_interval: 1s");
@@ -136,13 +135,13 @@ fn every_query_of_every_dashboard_has_an_answer_and_every_alert_runs() {
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
     let log = scratch.path("prometheus.log");
     let mut prometheus = Process::start("prometheus", &Tool::Prometheus.path(), &args, &log);
-    eventually("Prometheus scrapes all", seconds(30), || {
+    eventually("Prometheus scrapes all targets", seconds(30), || {
         prometheus.check();
         let up = ask(address, "sum(up)")?;
         if up.first().is_some_and(|it| it["value"][1] == "5") { Ok(()) } else { Err(format!("{up:?}")) }
     });
 
-    // Something happens: an app that is not well, and one that is changed.
+    // Generate activity: one failing app and one update.
     let mut crash = web("/watch/crash", 1);
     crash["args"] = json!(["--exit-after-ms", "1"]);
     crash["healthChecks"] = json!([]);
@@ -151,7 +150,7 @@ fn every_query_of_every_dashboard_has_an_answer_and_every_alert_runs() {
 
     let all: BTreeMap<String, String> = DASHBOARDS.iter().flat_map(|it| queries(it)).collect();
     assert!(all.len() > 60, "{}", all.len());
-    eventually("every query has an answer", seconds(90), || {
+    eventually("every query returns data", seconds(90), || {
         let is_number = |it: &Value| it["value"][1].as_str().is_some_and(|it| it != "NaN");
         let without = all.iter().filter_map(|(name, query)| match ask(address, query) {
             Ok(found) if found.iter().any(is_number) => None,
@@ -163,28 +162,28 @@ fn every_query_of_every_dashboard_has_an_answer_and_every_alert_runs() {
 
     let rules = alerts(address);
     assert!(rules.len() > 15, "{rules:?}");
-    eventually("every alert was looked at", seconds(20), || {
+    eventually("every alert has been evaluated", seconds(20), || {
         let odd: Vec<_> = alerts(address).into_values().filter(|it| it["health"] != "ok").collect();
         if odd.is_empty() { Ok(()) } else { Err(format!("{odd:?}")) }
     });
     for (name, rule) in &rules {
-        // Without the bounds: what an alert compares is there.
+        // Every alert's query must run.
         assert!(ask(address, rule["query"].as_str().expect("a query")).is_ok(), "{name}");
     }
 
     let files = DASHBOARDS.iter().map(|it| read(&format!("grafana/{it}.json")));
     let texts: String = files.chain([read("prometheus/alerts.yml"), read("prometheus/alerts.test.yml")]).collect();
-    // That one has no member here: users speak to them over the loopback.
+    // No server exports this one here, because loopback APIs do not use TLS.
     let mut printed = BTreeSet::from(["ekiden_http_certificate_until_seconds".to_owned()]);
-    // Of an instance that has just come nothing was measured yet.
-    eventually("every metric that is named is printed", seconds(30), || {
+    // Retry, because a new instance has no measurements yet.
+    eventually("every referenced metric is exported", seconds(30), || {
         for address in members.iter().chain(&agents) {
             let request = http::request("GET", "/metrics", &[("accept", "text/plain")], b"");
-            let text = http::exchange(address.parse().expect("an address"), &request).expect("it answers").text();
+            let text = http::exchange(address.parse().expect("an address"), &request).expect("read metrics").text();
             let types = text.lines().filter_map(|it| it.strip_prefix("# TYPE ")?.split(' ').next());
             printed.extend(types.map(str::to_owned));
         }
         let unknown: Vec<_> = named(&texts).difference(&printed).cloned().collect();
-        if unknown.is_empty() { Ok(()) } else { Err(format!("nobody prints {unknown:?}")) }
+        if unknown.is_empty() { Ok(()) } else { Err(format!("not exported: {unknown:?}")) }
     });
 }

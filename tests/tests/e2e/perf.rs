@@ -1,4 +1,4 @@
-//! `ekiden perf run`: two images of an app under the same load, on the cluster.
+//! `ekiden perf run`: compares two images of an app under the same load on the cluster.
 
 use crate::harness::ekiden::{ekiden, verb};
 use crate::harness::process::Process;
@@ -6,9 +6,9 @@ use crate::harness::{Dev, Tool, docker, eventually, have, seconds, web};
 use serde_json::json;
 use std::thread;
 
-/// Nothing of a comparison is left: neither its environment nor a container.
+/// Waits until a comparison's environment and containers are gone.
 fn is_gone(dev: &Dev, containers: &[String]) {
-    eventually("all is as before", seconds(30), || {
+    eventually("the comparison is cleaned up", seconds(30), || {
         let (there, now) = (dev.cluster().get("/v3/environments"), docker::containers(dev.id()));
         let is_so = there == json!({ "environments": [] }) && now == containers;
         if is_so { Ok(()) } else { Err(format!("{there}, {now:?}")) }
@@ -16,7 +16,7 @@ fn is_gone(dev: &Dev, containers: &[String]) {
 }
 
 #[test]
-fn a_child_that_burns_more_fails_and_an_equal_one_does_not() {
+fn slower_image_fails_and_equal_image_passes() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -25,7 +25,7 @@ fn a_child_that_burns_more_fails_and_an_equal_one_does_not() {
     docker::image_with("STEPS=5000000", "ekiden-demo:busy");
     cluster.deploy(&web("/pay/api", 1));
     let before = docker::containers(dev.id());
-    // Three blocks are few, and other tests run beside: what is only twice as much is no failure here.
+    // With only three blocks and other tests running, allow up to twice the cost.
     let line = "perf run --app pay/api --for 5s --warm-up 0 --blocks 3 --max-blocks 3 --fail 100% -o csv \
                 --metric memory-p95,warn-only --metric latency-p95,warn-only --child";
     let run = |child: &str| verb(&cluster, &line.split(' ').chain([child]).collect::<Vec<_>>());
@@ -35,7 +35,7 @@ fn a_child_that_burns_more_fails_and_an_equal_one_does_not() {
     });
     assert_eq!((equal.code, busy.code), (0, 7), "{equal:#?}\n{busy:#?}");
     let version = cluster.app("/pay/api")["version"].as_str().expect("a version").to_owned();
-    let costs = busy.out.lines().find(|it| it.starts_with("pay/api,cpu-per-request,s,")).expect("processor time");
+    let costs = busy.out.lines().find(|it| it.starts_with("pay/api,cpu-per-request,s,")).expect("a cpu-per-request row");
     assert!(costs.contains(&version) && costs.ends_with(",3,2,fail"), "{costs}");
     for metric in ["memory-p95", "network-per-request", "latency-p99", "start-time"] {
         let row = equal.out.lines().find(|it| it.starts_with(&format!("pay/api,{metric},"))).expect(metric);
@@ -47,7 +47,7 @@ fn a_child_that_burns_more_fails_and_an_equal_one_does_not() {
 }
 
 #[test]
-fn nothing_is_left_of_a_comparison_that_fails_or_is_interrupted() {
+fn failed_or_interrupted_comparison_is_cleaned_up() {
     if !have(&[Tool::Docker]) {
         return;
     }

@@ -1,4 +1,4 @@
-//! Previews: each app reaches whom it should, and nothing is left.
+//! Previews: each app reaches the right peers, and removal leaves nothing behind.
 
 use crate::harness::app::with;
 use crate::harness::ekiden::verb;
@@ -8,29 +8,29 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
-/// An app of the base that is found at a fixed port.
+/// A base app with a fixed host port.
 fn part(id: &str, port: u16, env: &Value) -> Value {
     let mut app = with(web(id, 1), json!({ "env": env }));
     app["container"]["portMappings"][0]["hostPort"] = json!(port);
     app
 }
 
-/// Who answers where an app is told that another one is.
+/// Resolves the address in an app's environment variable through Consul, and returns the response from there.
 fn reaches(cluster: &Cluster, consul: &Consul, app: &str, variable: &str) -> String {
-    let env = http::get(cluster.settled(app, 1)[0].address(), "/env").expect("it answers").json();
+    let env = http::get(cluster.settled(app, 1)[0].address(), "/env").expect("the instance responds").json();
     let told = env[variable].as_str().unwrap_or_default().to_owned();
-    let (host, port) = told.rsplit_once(':').unwrap_or_else(|| panic!("{app} is told '{told}'"));
-    let service = host.strip_suffix(".service.consul").unwrap_or_else(|| panic!("{app} is told '{told}'"));
-    let found = eventually("Consul knows it", seconds(10), || match consul.srv(service).pop_first() {
+    let (host, port) = told.rsplit_once(':').unwrap_or_else(|| panic!("{app} has the unexpected address '{told}'"));
+    let service = host.strip_suffix(".service.consul").unwrap_or_else(|| panic!("{app} has the unexpected address '{told}'"));
+    let found = eventually("Consul lists the service", seconds(10), || match consul.srv(service).pop_first() {
         Some((host, found)) if found.to_string() == port => Ok((host, found)),
         other => Err(format!("{told}: {other:?}")),
     });
     let address = SocketAddr::new(found.0.parse().expect("an address"), found.1);
-    http::get(address, "/").expect("it answers").text()
+    http::get(address, "/").expect("the service responds").text()
 }
 
 #[test]
-fn two_previews_reach_their_own_and_the_bases_apps_and_leave_nothing() {
+fn previews_route_to_own_or_base_apps_and_clean_up() {
     if !have(&[Tool::Docker, Tool::Consul, Tool::Dig]) {
         return;
     }
@@ -40,7 +40,7 @@ fn two_previews_reach_their_own_and_the_bases_apps_and_leave_nothing() {
     let [api, worker] = free_ports();
     cluster.deploy(&part("/staging/pay/worker", worker, &json!({})));
     cluster.deploy(&part("/staging/pay/api", api, &json!({ "WORKER": "${service.worker}" })));
-    // They call each other; its port is free for the next one only when it has gone.
+    // The apps call each other. The fixed port is free only after the old instance stops.
     let strategy = json!({ "minimumHealthCapacity": 0, "maximumOverCapacity": 0 });
     let calls = json!({ "env": { "API": "${service.pay/api}" }, "upgradeStrategy": strategy });
     cluster.put("/staging/pay/worker", &calls);
@@ -52,7 +52,7 @@ fn two_previews_reach_their_own_and_the_bases_apps_and_leave_nothing() {
     let is_of = |answer: &str, app: &str| answer.contains(&app[1..].replace('/', "_"));
     let check = |app: &str, variable: &str, expect: &str| {
         let answer = reaches(&cluster, &consul, app, variable);
-        assert!(is_of(&answer, expect), "{app} reaches, not {expect}: {answer}");
+        assert!(is_of(&answer, expect), "{app} does not reach {expect}: {answer}");
     };
     check("/staging/pay/api", "WORKER", "/staging/pay/worker");
     let before = look();
@@ -69,17 +69,17 @@ fn two_previews_reach_their_own_and_the_bases_apps_and_leave_nothing() {
     check("/previews/pr-1/pay/api", "WORKER", "/staging/pay/worker");
     check("/previews/pr-2/pay/worker", "API", "/staging/pay/api");
     check("/staging/pay/api", "WORKER", "/staging/pay/worker");
-    // One more app of its own: those that call it are told.
+    // Adding an app to the preview redirects its callers.
     does(&["preview", "swap", "1", "pay/worker=ekiden-demo:2", "--wait"]);
     check("/previews/pr-1/pay/api", "WORKER", "/previews/pr-1/pay/worker");
     check("/previews/pr-1/pay/worker", "API", "/previews/pr-1/pay/api");
 
     does(&["preview", "down", "1", "--wait"]);
     does(&["preview", "down", "2", "--wait"]);
-    eventually("all is as before", seconds(20), || {
+    eventually("the previews are cleaned up", seconds(20), || {
         let now = look();
-        if now == before { Ok(()) } else { Err(format!("{now:?}, and was {before:?}")) }
+        if now == before { Ok(()) } else { Err(format!("{now:?}, expected {before:?}")) }
     });
     assert_eq!(cluster.get("/v3/environments"), json!({ "environments": [] }));
-    assert!(does(&["preview", "down", "1"]).is_empty(), "it is down");
+    assert!(does(&["preview", "down", "1"]).is_empty(), "the preview is already gone");
 }

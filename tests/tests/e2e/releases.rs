@@ -1,11 +1,11 @@
-//! From commits to production: releases count their versions, bring what was built, and it is known where the time went.
+//! Releases from commit to production: version numbers, promotion and timing statistics.
 
 use crate::harness::ekiden::{verb, verb_in};
 use crate::harness::process::run;
 use crate::harness::{Dev, Tool, docker, have};
 use std::fs;
 
-/// It is healthy some seconds after its start, as one that warms up.
+/// The app becomes healthy a few seconds after it starts.
 const FILE: &str = r#"
 project: staging/pay
 apps:
@@ -23,14 +23,14 @@ environments:
 "#;
 
 #[test]
-fn a_release_goes_from_its_commit_to_production() {
+fn release_is_created_and_promoted() {
     if !have(&[Tool::Docker]) {
         return;
     }
     docker::image_with_shell();
     let dev = Dev::start(&[]);
     let cluster = dev.cluster();
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("create temp dir");
     let dir = dir.path();
     let git = |args: &[&str]| {
         let who = ["-c", "user.name=Ada", "-c", "user.email=ada@example.com", "-c", "init.defaultBranch=main"];
@@ -38,7 +38,7 @@ fn a_release_goes_from_its_commit_to_production() {
         let output = run("git", &[&at[..], &who[..], args].concat());
         assert!(output.status.success(), "{args:?}: {output:?}");
     };
-    fs::write(dir.join("ekiden.yaml"), FILE).expect("it is written");
+    fs::write(dir.join("ekiden.yaml"), FILE).expect("write app file");
     git(&["init", "--quiet"]);
     git(&["add", "."]);
     git(&["commit", "--quiet", "--message", "feat: the first of all"]);
@@ -52,7 +52,7 @@ fn a_release_goes_from_its_commit_to_production() {
     assert_eq!(create().out.trim(), "0.2.0");
     let notes = fs::read_to_string(dir.join("made/release.md")).expect("notes");
     assert!(notes.contains("## New\n\n- api: sorting") && notes.contains("- rounding"), "{notes}");
-    assert!(!notes.contains("the first of all"), "only what is new: {notes}");
+    assert!(!notes.contains("the first of all"), "the notes list only new commits: {notes}");
 
     for to in ["production", "staging"] {
         let promoted = verb_in(&cluster, dir, &["promote", "0.2.0", "--to", to, "--wait"]);

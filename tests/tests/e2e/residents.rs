@@ -1,4 +1,4 @@
-//! Data that outlives containers, and containers that live and die together.
+//! Persistent volumes and pods.
 
 use crate::harness::app::with_image;
 use crate::harness::cluster::{list, text};
@@ -7,13 +7,13 @@ use crate::harness::process::says;
 use crate::harness::{Dev, Tool, docker, eventually, have, seconds, web};
 use serde_json::{Value, json};
 
-/// What `/bin/sh -c` says inside a container.
+/// Returns the output of a shell command in a container.
 fn sh(container: &str, command: &str) -> String {
     says("docker", &["exec", &docker::container_of(container), "/bin/sh", "-c", command]).trim().to_owned()
 }
 
 #[test]
-fn an_app_with_a_persistent_volume_keeps_its_data() {
+fn persistent_volume_keeps_data() {
     if !have(&[Tool::Docker, Tool::Busybox]) {
         return;
     }
@@ -64,7 +64,7 @@ fn an_app_with_a_persistent_volume_keeps_its_data() {
 }
 
 #[test]
-fn a_pod_shares_its_network_and_a_volume_and_dies_and_returns_as_one() {
+fn pod_shares_network_and_volume_and_restarts_as_a_unit() {
     if !have(&[Tool::Docker, Tool::Busybox]) {
         return;
     }
@@ -109,10 +109,10 @@ fn a_pod_shares_its_network_and_a_volume_and_dies_and_returns_as_one() {
     };
     let status = stable();
     let containers = docker::running(dev.id());
-    assert_eq!(containers.len(), 3, "two, and the one that owns the network: {containers:?}");
+    assert_eq!(containers.len(), 3, "two containers plus the network holder: {containers:?}");
     let of = |name: &str| {
         let named = containers.keys().find(|id| {
-            let it = docker::inspect(id).expect("it runs");
+            let it = docker::inspect(id).expect("the container exists");
             text(&it["Name"]).ends_with(&format!(".{name}"))
         });
         named.unwrap_or_else(|| panic!("no container {name}")).clone()
@@ -126,20 +126,20 @@ fn a_pod_shares_its_network_and_a_volume_and_dies_and_returns_as_one() {
     assert_eq!(names, ["server", "side"]);
 
     docker::kill(&side);
-    eventually("all of it is replaced", seconds(60), || {
+    eventually("the whole pod is replaced", seconds(60), || {
         let status = cluster.get("/v2/pods/pair::status");
         let ids: Vec<_> = list(&status["instances"]).map(|it| text(&it["id"]).to_owned()).collect();
         let new = status["status"] == "STABLE" && !ids.contains(&instance);
         if new { Ok(()) } else { Err(status) }
     });
-    eventually("nothing of the old one is left", seconds(30), || {
+    eventually("the old containers are gone", seconds(30), || {
         let now = docker::containers(dev.id());
         let old: Vec<_> = now.iter().filter(|it| containers.contains_key(*it)).collect();
         if old.is_empty() && now.len() == 3 { Ok(()) } else { Err(format!("{now:?}")) }
     });
     assert_eq!(cluster.send("DELETE", "/v2/pods/pair", &Value::Null).status, 202);
     cluster.no_deployments();
-    eventually("it is gone", seconds(30), || {
+    eventually("the pod's containers are gone", seconds(30), || {
         let left = docker::containers(dev.id());
         if left.is_empty() { Ok(()) } else { Err(format!("{left:?}")) }
     });

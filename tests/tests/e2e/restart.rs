@@ -1,11 +1,11 @@
-//! The control plane dies and comes back: what runs goes on running, what was acknowledged is there.
+//! Control plane restarts: containers keep running and acknowledged writes survive.
 
 use crate::harness::app::with;
 use crate::harness::{Dev, Tool, docker, eventually, have, seconds, web};
 use serde_json::json;
 
 #[test]
-fn kill_dash_nine_restarts_no_container_and_loses_nothing_acknowledged() {
+fn sigkill_keeps_containers_and_acknowledged_writes() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -20,16 +20,16 @@ fn kill_dash_nine_restarts_no_container_and_loses_nothing_acknowledged() {
     assert!(contains(&docker::running(dev.id()), &containers), "containers outlive the control plane");
 
     dev.start_again();
-    assert_eq!(cluster.app("/late")["id"], "/late", "what was acknowledged is there");
+    assert_eq!(cluster.app("/late")["id"], "/late", "the acknowledged write survives");
     cluster.settled("/late", 1);
     assert_eq!(cluster.settled("/web", 3), before, "the same tasks");
     let after = docker::running(dev.id());
     assert_eq!(after.len(), 4);
-    assert!(contains(&after, &containers), "the same containers, started when they were: {containers:?} {after:?}");
+    assert!(contains(&after, &containers), "the same containers with the same start times: {containers:?} {after:?}");
 }
 
 #[test]
-fn a_container_that_dies_while_the_control_plane_is_away_is_replaced() {
+fn replaces_container_that_died_during_outage() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -39,17 +39,17 @@ fn a_container_that_dies_while_the_control_plane_is_away_is_replaced() {
     dev.kill_hard();
     docker::kill(before[0].instance());
     dev.start_again();
-    eventually("the dead one is replaced", seconds(30), || {
+    eventually("the killed instance is replaced", seconds(30), || {
         let tasks = cluster.tasks("/web");
         let is_gone = tasks.iter().all(|it| it.id != before[0].id);
         if is_gone && tasks.len() == 2 { Ok(()) } else { Err(format!("{tasks:?}")) }
     });
     let after = cluster.settled("/web", 2);
-    assert!(after.iter().any(|it| it.id == before[1].id), "the other one is not touched");
+    assert!(after.iter().any(|it| it.id == before[1].id), "the other instance is untouched");
 }
 
 #[test]
-fn sigterm_ends_it_with_success_and_leaves_containers_running() {
+fn sigterm_exits_0_and_leaves_containers_running() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -65,7 +65,7 @@ fn sigterm_ends_it_with_success_and_leaves_containers_running() {
 }
 
 #[test]
-fn a_second_process_on_the_data_directory_is_refused_by_name() {
+fn rejects_second_process_on_data_dir() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -73,7 +73,7 @@ fn a_second_process_on_the_data_directory_is_refused_by_name() {
     let (status, said) = dev.start_second();
     assert!(!status.success(), "{status}: {said}");
     let dir = dev.scratch.path("data").display().to_string();
-    assert!(said.contains(&dir) && said.contains("another process"), "it says which directory, and why: {said}");
+    assert!(said.contains(&dir) && said.contains("another process"), "the error names the directory and the cause: {said}");
     let app = with(web("/web", 0), json!({ "healthChecks": null }));
     dev.cluster().post("/v2/apps", &app);
 }

@@ -1,4 +1,4 @@
-//! Updates under load: enough instances are healthy at any time, and no request fails.
+//! Rolling updates under load: enough instances stay healthy, and no request fails.
 
 use crate::harness::app::{with, with_image};
 use crate::harness::cluster::{Cluster, text};
@@ -15,7 +15,7 @@ const APP: &str = "/demo/web";
 const SERVICE: &str = "web-demo";
 
 #[test]
-fn a_rolling_update_keeps_enough_healthy_and_fails_no_request() {
+fn rolling_update_keeps_min_health_without_failed_requests() {
     if !have(&[Tool::Docker, Tool::Consul]) {
         return;
     }
@@ -40,12 +40,12 @@ fn a_rolling_update_keeps_enough_healthy_and_fails_no_request() {
         cluster.post(&format!("/v2/apps{APP}/restart"), &Value::Null);
         cluster.settled_within(APP, 4, seconds(90));
     });
-    figure("restart of 4 with the one temporary extra", &watched);
+    figure("restart of 4 with one temporary extra instance", &watched);
     watched.assert(4, 5);
 }
 
 #[test]
-fn an_update_that_never_becomes_healthy_leaves_the_old_ones_serving_until_it_is_rolled_back() {
+fn unhealthy_update_keeps_old_instances_until_rollback() {
     if !have(&[Tool::Docker, Tool::Consul]) {
         return;
     }
@@ -61,34 +61,34 @@ fn an_update_that_never_becomes_healthy_leaves_the_old_ones_serving_until_it_is_
     let watched = Watched::during(&cluster, &consul, || {
         let put = cluster.put(APP, &with_image(app.clone(), "ekiden-demo:never-healthy"));
         text(&put["deploymentId"]).clone_into(&mut deployment);
-        eventually("new ones run, and are not healthy", seconds(30), || {
+        eventually("the new instances run but are unhealthy", seconds(30), || {
             let tasks = cluster.tasks(APP);
             let new = tasks.iter().filter(|it| old.iter().all(|old| old.id != it.id));
             if new.count() == 2 { Ok(()) } else { Err(format!("{tasks:?}")) }
         });
         let report = cluster.get(&format!("/v3/deployments/{deployment}"));
         assert_eq!(report["status"], "running");
-        assert_ne!(report["waiting"], json!([]), "it says what it waits for");
+        assert_ne!(report["waiting"], json!([]), "the deployment reports what it waits for");
 
         let rolled_back = verb(&cluster, &["deployment", "rollback", &deployment, "--wait", "--timeout", "60s"]);
         assert_eq!(rolled_back.code, 0, "{rolled_back:?}");
     });
     figure("update that never becomes healthy, rolled back", &watched);
     watched.assert(4, 6);
-    assert_eq!(cluster.settled(APP, 4), old, "the old ones are those from before");
+    assert_eq!(cluster.settled(APP, 4), old, "the original instances are kept");
     assert_eq!(cluster.get(&format!("/v3/deployments/{deployment}"))["status"], "rolled-back");
     let again = cluster.app(APP);
     assert_eq!(again["container"]["docker"]["image"], "ekiden-demo:1");
 }
 
 fn named(consul: &Consul, n: usize) {
-    eventually("Consul names them", seconds(5), || match consul.catalog(SERVICE) {
+    eventually("Consul lists the instances", seconds(5), || match consul.catalog(SERVICE) {
         Ok(named) if named.len() == n => Ok(()),
         other => Err(format!("{other:?}")),
     });
 }
 
-/// What was seen of an app while something was done to it.
+/// Measurements of an app during a change.
 struct Watched {
     requests: u32,
     failures: Vec<String>,
@@ -99,7 +99,7 @@ struct Watched {
 }
 
 impl Watched {
-    /// Sends requests through the ports that Consul names, and samples the API, while `act` goes on.
+    /// Sends requests to the instances in Consul and samples the API while `act` runs.
     fn during(cluster: &Cluster, consul: &Consul, act: impl FnOnce()) -> Self {
         let began = Instant::now();
         let done = AtomicBool::new(false);
@@ -114,7 +114,7 @@ impl Watched {
                         let n = requests.fetch_add(1, Ordering::Relaxed);
                         if let Err(failure) = ask_one(consul, SERVICE, n as usize + seat) {
                             let at = began.elapsed();
-                            failures.lock().expect("no holder panics").push(format!("{at:?}: {failure}"));
+                            failures.lock().expect("lock is not poisoned").push(format!("{at:?}: {failure}"));
                         }
                         thread::sleep(Duration::from_millis(10));
                     }
@@ -131,12 +131,12 @@ impl Watched {
             });
             let acted = std::panic::catch_unwind(std::panic::AssertUnwindSafe(act));
             done.store(true, Ordering::Relaxed);
-            sampler.join().expect("the API answers");
+            sampler.join().expect("the sampler does not panic");
             if let Err(panic) = acted {
                 std::panic::resume_unwind(panic);
             }
         });
-        let failures = failures.into_inner().expect("no holder panics");
+        let failures = failures.into_inner().expect("lock is not poisoned");
         let requests = requests.into_inner();
         Self { requests, failures, healthy_min, running_max, samples, took: began.elapsed() }
     }
@@ -161,10 +161,10 @@ impl std::fmt::Display for Watched {
     }
 }
 
-/// One request to one of those that Consul names now.
+/// Sends one request to an instance that Consul currently lists.
 pub(crate) fn ask_one(consul: &Consul, service: &str, n: usize) -> Result<(), String> {
     let named = consul.catalog(service).map_err(|it| format!("Consul: {it}"))?;
-    let address = named.get(n % named.len().max(1)).ok_or("nobody is named")?;
+    let address = named.get(n % named.len().max(1)).ok_or("Consul lists no instance")?;
     match http::get(*address, "/") {
         Ok(answer) if answer.status == 200 => Ok(()),
         Ok(answer) => Err(format!("{address}: {answer}")),

@@ -1,4 +1,4 @@
-//! Secrets: the container has them, and they are found nowhere else.
+//! Secrets reach their container and appear nowhere else.
 
 use crate::harness::app::with_image;
 use crate::harness::cluster::{Cluster, Task};
@@ -10,7 +10,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// Everything that a member tells.
+/// The API routes that are searched for leaks.
 const TOLD: [&str; 27] = [
     "/v2/apps?embed=apps.tasks&embed=apps.taskStats&embed=apps.lastTaskFailure",
     "/v2/apps/pay/web",
@@ -41,7 +41,7 @@ const TOLD: [&str; 27] = [
     "/metrics/prometheus",
 ];
 
-/// Sets a secret as people do, and returns all that is said to them.
+/// Sets a secret through the CLI and returns its output.
 fn set(cluster: Cluster, value: &str, more: &[&str]) -> String {
     let mut child = Command::new(ekiden())
         .args(["secret", "set", "pay/db"])
@@ -51,15 +51,15 @@ fn set(cluster: Cluster, value: &str, more: &[&str]) -> String {
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
-        .expect("the program starts");
-    child.stdin.take().expect("a pipe").write_all(format!("{value}\n").as_bytes()).expect("it is read");
-    let output = child.wait_with_output().expect("it ends");
+        .expect("start ekiden");
+    child.stdin.take().expect("a pipe").write_all(format!("{value}\n").as_bytes()).expect("write to stdin");
+    let output = child.wait_with_output().expect("wait for ekiden");
     let said = [output.stdout, output.stderr].map(|it| String::from_utf8_lossy(&it).into_owned()).concat();
     assert!(output.status.success(), "{said}");
     said
 }
 
-/// The forms in which a value could lie about.
+/// Returns the encodings to search for: plain and hex.
 fn forms(value: &str) -> [String; 2] {
     let digits: Vec<String> = value.bytes().map(|it| format!("{it:02x}")).collect();
     [value.to_owned(), digits.concat()]
@@ -69,7 +69,7 @@ fn has(bytes: &[u8], forms: &[String]) -> bool {
     forms.iter().any(|form| bytes.windows(form.len()).any(|it| it == form.as_bytes()))
 }
 
-/// The files below a directory in which a value is, in whatever form.
+/// Returns the files under `dir` that contain any of `forms`.
 fn found(dir: &Path, forms: &[String]) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for path in std::fs::read_dir(dir).into_iter().flatten().flatten().map(|it| it.path()) {
@@ -82,33 +82,33 @@ fn found(dir: &Path, forms: &[String]) -> Vec<PathBuf> {
     found
 }
 
-/// What the container of a task has of the secret: as a variable, and as a file.
+/// Asserts that a task's container has the secret as a variable and as a file.
 #[track_caller]
 fn is_had(task: &Task, value: &str) {
-    let env = http::get(task.address(), "/env").expect("the instance answers").json();
+    let env = http::get(task.address(), "/env").expect("the instance responds").json();
     assert_eq!(env["PASSWORD"], value);
     let inside =
         |command: &str| says("docker", &["exec", &docker::container_of(task.instance()), "/bin/sh", "-c", command]);
-    assert_eq!(inside("cat /run/db"), value, "whoever the app runs as reads it");
-    assert!(inside("ls -ln /run/db").starts_with("-r--------"), "and nobody else");
+    assert_eq!(inside("cat /run/db"), value, "the app's user can read the file");
+    assert!(inside("ls -ln /run/db").starts_with("-r--------"), "no other user can read the file");
     assert!(inside("ls -ln /run/db").contains("1234"), "{}", inside("ls -ln /run/db"));
 }
 
 #[test]
-fn a_container_has_its_secrets_and_nothing_else_has() {
+fn secret_reaches_container_and_leaks_nowhere() {
     if !have(&[Tool::Docker, Tool::Busybox]) {
         return;
     }
-    // All that any part of the program has to say.
+    // Log at the most verbose level.
     let mut dev = Dev::start(&["--log", "trace"]);
     let cluster = dev.cluster();
     let values = ["canary", "second"].map(|it| format!("{it}-{:016x}-horse", std::process::id()));
     let forms: Vec<String> = values.iter().flat_map(|it| forms(it)).collect();
     let scratch = dev.scratch.path("");
-    // Whoever finds nothing must be able to find something.
+    // Prove that the search works by planting a match.
     let planted = dev.scratch.write("planted", format!("x{}x", forms[1]));
     assert_eq!(found(&scratch, &forms), std::slice::from_ref(&planted));
-    std::fs::remove_file(planted).expect("it is there");
+    std::fs::remove_file(planted).expect("remove the planted file");
 
     let mut said = set(cluster, &values[0], &[]);
     let mut app = with_image(web("/pay/web", 1), docker::image_with_shell());
@@ -120,14 +120,14 @@ fn a_container_has_its_secrets_and_nothing_else_has() {
     is_had(&first, &values[0]);
 
     said += &set(cluster, &values[1], &["--restart"]);
-    let second = eventually("the app has the new one", seconds(60), || {
+    let second = eventually("the app restarts with the new value", seconds(60), || {
         let tasks = cluster.settled("/pay/web", 1);
         if tasks[0] == first { Err("the old instance") } else { Ok(tasks[0].clone()) }
     });
     is_had(&second, &values[1]);
 
-    // What the engine keeps and shows of a variable is documented; of the file it has the place alone.
-    let mut container = docker::inspect(second.instance()).expect("it runs");
+    // As documented, Docker stores and shows variables. For the file it has only the path.
+    let mut container = docker::inspect(second.instance()).expect("the container exists");
     assert!(has(container["Config"]["Env"].take().to_string().as_bytes(), &forms));
     assert!(!has(container.to_string().as_bytes(), &forms), "{container}");
 
@@ -136,18 +136,18 @@ fn a_container_has_its_secrets_and_nothing_else_has() {
     assert!(!has(said.as_bytes(), &forms), "{said}");
     let processes = std::fs::read_dir("/proc").expect("Linux").flatten();
     let typed = processes.filter(|it| std::fs::read(it.path().join("cmdline")).is_ok_and(|it| has(&it, &forms)));
-    assert_eq!(typed.count(), 0, "no command line has it");
+    assert_eq!(typed.count(), 0, "no command line contains the value");
     assert_eq!(found(&scratch, &forms), [] as [PathBuf; 0]);
-    assert_eq!(found(Path::new("/run/ekiden"), &forms), [] as [PathBuf; 0], "when it runs, nothing is left outside");
+    assert_eq!(found(Path::new("/run/ekiden"), &forms), [] as [PathBuf; 0], "no copy remains on the host once the container runs");
 
-    // Nor when all was kept on disk, and read again.
+    // Check again after the state is written to disk and reloaded.
     assert!(dev.terminate().success());
     dev.start_again();
     assert_eq!(cluster.settled("/pay/web", 1), [second]);
     assert_eq!(found(&scratch, &forms), [] as [PathBuf; 0]);
 }
 
-/// An answer, which may be an error, but none that says too much either.
+/// Returns a response body. Error responses count too, since they could also leak.
 fn answer(cluster: Cluster, path: &str) -> Vec<u8> {
     let answer = cluster.send("GET", path, &Value::Null);
     assert!(answer.status < 500 && answer.status != 404, "{path}: {answer}");

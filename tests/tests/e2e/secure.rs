@@ -1,4 +1,4 @@
-//! TLS, as operators and users have it who set nothing up: by the cluster's own authority, through any member.
+//! TLS with no configuration, using the cluster's own CA, through any server.
 
 use crate::harness::cluster::{Cluster, text};
 use crate::harness::ekiden::{ekiden, verb};
@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 #[test]
-fn clients_that_know_the_authority_speak_tls_with_any_member() {
+fn clients_with_ca_use_tls_with_any_server() {
     if !have(&[Tool::Docker, Tool::Curl, Tool::Python, Tool::Prometheus]) {
         return;
     }
@@ -29,7 +29,7 @@ fn clients_that_know_the_authority_speak_tls_with_any_member() {
     let ask = |member: Cluster, path: &str, body: &Value| {
         curl(member, path, body).map(|it| serde_json::from_str::<Value>(&it).unwrap_or_default())
     };
-    let leader = eventually("a node is there, and a leader", seconds(30), || {
+    let leader = eventually("the cluster has a node and a leader", seconds(30), || {
         let nodes = ask(members[0], "/v3/nodes", &Value::Null)?;
         let leader = ask(members[0], "/v2/leader", &Value::Null)?;
         if nodes["nodes"][0]["status"] == "ready" {
@@ -38,15 +38,15 @@ fn clients_that_know_the_authority_speak_tls_with_any_member() {
             Err(nodes.to_string())
         }
     });
-    world.id = text(&ask(members[0], "/v2/info", &Value::Null).expect("an answer")["frameworkId"]).to_owned();
-    let follower = *members.iter().find(|it| it.http.to_string() != leader).expect("two of them follow");
+    world.id = text(&ask(members[0], "/v2/info", &Value::Null).expect("a response")["frameworkId"]).to_owned();
+    let follower = *members.iter().find(|it| it.http.to_string() != leader).expect("a follower");
     let url = format!("https://{}", follower.http);
 
-    // In the clear nothing is done, and it is said why.
-    let refused = http::get(follower.http, "/v2/apps").expect("an answer");
+    // A plaintext request is rejected with an explanation.
+    let refused = http::get(follower.http, "/v2/apps").expect("a response");
     assert!(refused.status == 400 && refused.text().contains("ask https://ekiden/v2/apps"), "{refused}");
-    // How the others are is asked by the link too.
-    let all = ask(follower, "/v3/members", &Value::Null).expect("an answer");
+    // Server status is collected over cluster RPC too.
+    let all = ask(follower, "/v3/members", &Value::Null).expect("a response");
     let silent = all["members"].as_array().expect("members").iter().filter(|it| it["status"] == "unreachable").count();
     assert_eq!(silent, 0, "{all}");
 
@@ -73,7 +73,7 @@ fn clients_that_know_the_authority_speak_tls_with_any_member() {
 }
 
 #[test]
-fn the_authority_is_replaced_while_every_request_is_answered() {
+fn ca_rotation_fails_no_request() {
     if !have(&[Tool::Docker, Tool::Curl]) {
         return;
     }
@@ -87,14 +87,14 @@ fn the_authority_is_replaced_while_every_request_is_answered() {
     let root = first_token(&world);
     let ask = |ca: &str, member: Cluster, path: &str, body: &Value| curl(ca, &root, member, path, body);
     let parsed = |text: String| serde_json::from_str::<Value>(&text).unwrap_or_default();
-    eventually("a node is there", seconds(30), || {
+    eventually("a node is ready", seconds(30), || {
         let nodes = parsed(ask(&known, members[0], "/v3/nodes", &Value::Null)?);
         if nodes["nodes"][0]["status"] == "ready" { Ok(()) } else { Err(nodes.to_string()) }
     });
     world.id =
-        text(&parsed(ask(&known, members[0], "/v2/info", &Value::Null).expect("an answer"))["frameworkId"]).to_owned();
-    ask(&known, members[0], "/v2/apps", &web("/web", 2)).expect("it is taken");
-    let containers = eventually("it runs", seconds(60), || {
+        text(&parsed(ask(&known, members[0], "/v2/info", &Value::Null).expect("a response"))["frameworkId"]).to_owned();
+    ask(&known, members[0], "/v2/apps", &web("/web", 2)).expect("the app is accepted");
+    let containers = eventually("the app is healthy", seconds(60), || {
         let app = parsed(ask(&known, members[1], "/v2/apps//web", &Value::Null)?);
         let running = docker::running(&world.id);
         if app["app"]["tasksHealthy"] == 2 && running.len() == 2 { Ok(running) } else { Err(app.to_string()) }
@@ -111,7 +111,7 @@ fn the_authority_is_replaced_while_every_request_is_answered() {
                     assert!(answer.is_ok_and(|it| it.contains("/web")), "request {n_asked} to {member:?}");
                     n_asked += 1;
                 }
-                // The machine has more to do than this.
+                // Leave CPU for the cluster.
                 std::thread::sleep(Duration::from_millis(20));
             }
             n_asked
@@ -125,29 +125,29 @@ fn the_authority_is_replaced_while_every_request_is_answered() {
         let of_agent =
             || number(&http::get(agent, "/metrics").map_err(|it| it.to_string())?.text(), "ekiden_agent_authorities");
         let all = || -> Result<Vec<u64>, String> { members.into_iter().map(believed).chain([of_agent()]).collect() };
-        eventually("members and agents believe both", seconds(40), || {
+        eventually("servers and agents trust both CAs", seconds(40), || {
             let all = all()?;
             if all == [2; 4] { Ok(()) } else { Err(format!("{all:?}")) }
         });
-        // As an operator updates what his clients know the cluster by.
+        // Update the clients' CA bundle, as an operator would.
         let (next, file) = (world.scratch.write("ca-next.pem", both), world.scratch.path("ca.pem"));
-        std::fs::rename(next, file).expect("in one folder");
-        eventually("the new one stands alone", seconds(90), || {
+        std::fs::rename(next, file).expect("replace the CA bundle");
+        eventually("only the new CA is trusted", seconds(90), || {
             let all = all()?;
             if all == [1; 4] { Ok(()) } else { Err(format!("{all:?}")) }
         });
         drop(ends);
-        let n_asked: usize = prober.join().expect("every request is answered");
+        let n_asked: usize = prober.join().expect("every request succeeds");
         let (alone, only) = ca(&world, 3, &[]);
         assert!(alone == after && only.matches("BEGIN CERTIFICATE").count() == 1, "{alone}");
         n_asked
     });
-    figure("requests answered while the authority was replaced", n_asked.to_string());
+    figure("requests served during CA rotation", n_asked.to_string());
     assert_eq!(docker::running(&world.id), containers, "no container was touched");
     let (_, only) = ca(&world, 2, &[]);
     let only = world.scratch.write("only.pem", only).display().to_string();
     world.restart_agent(0);
-    eventually("who knows the new one alone speaks with all of them", seconds(30), || {
+    eventually("a client with only the new CA reaches every server", seconds(30), || {
         for member in members {
             let nodes = parsed(ask(&only, member, "/v3/nodes", &Value::Null)?);
             if nodes["nodes"][0]["status"] != "ready" {
@@ -158,7 +158,7 @@ fn the_authority_is_replaced_while_every_request_is_answered() {
     });
 }
 
-/// Says when this is dropped that something is over: also where the test fails.
+/// Sets a stop flag on drop, including after a panic.
 struct Ends<'a>(&'a AtomicBool);
 
 impl Drop for Ends<'_> {
@@ -167,13 +167,13 @@ impl Drop for Ends<'_> {
     }
 }
 
-/// A whole number among metrics.
+/// Returns an integer metric.
 fn number(text: &str, name: &str) -> Result<u64, String> {
     let found = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse::<u64>().ok());
     found.ok_or_else(|| format!("there is no {name}"))
 }
 
-/// The authority's fingerprint, and the certificates, as `ekiden server ca` prints them on a member's machine.
+/// Runs `ekiden server ca` on a server's data directory. Returns the fingerprint and the certificates.
 fn ca(world: &World<3>, member: usize, verb: &[&str]) -> (String, String) {
     let dir = world.scratch.path(&format!("member-{member}")).display().to_string();
     let said = run(ekiden(), &[&["server", "ca"][..], verb, &["--data-dir", &dir]].concat());
@@ -182,22 +182,22 @@ fn ca(world: &World<3>, member: usize, verb: &[&str]) -> (String, String) {
     (err.split_whitespace().last().unwrap_or_default().to_owned(), out)
 }
 
-/// An address of this machine that others reach.
+/// Returns a non-loopback address of this host.
 fn own_address() -> IpAddr {
     let addresses = says("hostname", &["-I"]);
-    addresses.split_whitespace().next().and_then(|it| it.parse().ok()).expect("an address that others reach")
+    addresses.split_whitespace().next().and_then(|it| it.parse().ok()).expect("a non-loopback address")
 }
 
-/// The token that the first leader has written.
+/// Returns the admin token that the first leader wrote.
 fn first_token(world: &World<3>) -> String {
-    eventually("the first leader makes a token", seconds(30), || {
+    eventually("the first leader creates a token", seconds(30), || {
         let files = (1..=3).map(|it| world.scratch.path(&format!("member-{it}")).join("admin-token"));
         let mut tokens = files.filter_map(|it| std::fs::read_to_string(it).ok()).map(|it| it.trim().to_owned());
-        tokens.next_back().filter(|it| !it.is_empty()).ok_or("there is none")
+        tokens.next_back().filter(|it| !it.is_empty()).ok_or("no token yet")
     })
 }
 
-/// Asks a member by TLS, who is known by these certificates; posts a body where there is one.
+/// Sends a request over TLS, trusting `ca`. A non-null body makes it a `POST`.
 fn curl(ca: &str, token: &str, member: Cluster, path: &str, body: &Value) -> Result<String, String> {
     let (bearer, url) = (format!("authorization: Bearer {token}"), format!("https://{}{path}", member.http));
     let body = body.to_string();

@@ -1,4 +1,4 @@
-//! What containers write reaches a collector by a shipper of the operator's: rsyslog, with the configuration that we give.
+//! Ships container logs to a collector with rsyslog and the provided configuration.
 
 use crate::harness::process::Process;
 use crate::harness::tools::library_path;
@@ -12,7 +12,7 @@ use std::thread;
 
 const DOCUMENTED: &str = include_str!("../../../deploy/logs/rsyslog.conf");
 
-/// Takes lines as a collector does.
+/// Starts a TCP log collector. Returns its port and the received lines.
 fn collector() -> (u16, Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = listener.local_addr().expect("an address").port();
@@ -34,7 +34,7 @@ fn collector() -> (u16, Receiver<String>) {
 }
 
 #[test]
-fn a_shipper_finds_the_lines_of_each_instance_also_of_those_that_end() {
+fn rsyslog_ships_logs_of_running_and_removed_instances() {
     if !have(&[Tool::Docker, Tool::Rsyslog]) {
         return;
     }
@@ -53,7 +53,7 @@ fn a_shipper_finds_the_lines_of_each_instance_also_of_those_that_end() {
         config = config.replace(ours, &here);
     }
     let dir = world.scratch.path("rsyslog");
-    std::fs::create_dir(&dir).expect("a directory");
+    std::fs::create_dir(&dir).expect("create work directory");
     config.insert_str(0, &format!("global(workDirectory=\"{}\")\n", dir.display()));
     let config = world.scratch.write("rsyslog.conf", config).display().to_string();
     let (program, libraries) = (Tool::Rsyslog.path(), library_path(Tool::Rsyslog));
@@ -64,7 +64,7 @@ fn a_shipper_finds_the_lines_of_each_instance_also_of_those_that_end() {
     let _shipper = Process::start("rsyslog", "/usr/bin/env".as_ref(), &args, &dir.join("log"));
 
     let task = cluster.deploy(&web("/shipped/web", 1)).remove(0);
-    http::get(task.address(), "/hello").expect("it answers");
+    http::get(task.address(), "/hello").expect("the instance responds");
     let next = |word: &str| {
         eventually("the collector has the line", seconds(60), || {
             let lines: Vec<String> = told.try_iter().collect();
@@ -75,8 +75,8 @@ fn a_shipper_finds_the_lines_of_each_instance_also_of_those_that_end() {
     let line = next("GET /hello");
     assert_eq!((&line["app"], &line["instance"]), (&"shipped_web".into(), &task.instance().into()), "{line}");
     assert!(line["docker"]["log"].as_str().is_some_and(|it| it.starts_with("GET /hello ")), "{line}");
-    // Its last words as well.
-    http::get(task.address(), "/last").expect("it answers");
+    // The last line before removal is shipped too.
+    http::get(task.address(), "/last").expect("the instance responds");
     cluster.remove("/shipped/web");
     assert_eq!(next("GET /last")["instance"], task.instance());
 }

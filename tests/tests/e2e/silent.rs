@@ -1,4 +1,4 @@
-//! Most nodes fall silent at once: none is given up until somebody says that they are lost.
+//! The node-loss circuit breaker: when most nodes stop responding, none is marked lost without an override.
 
 use crate::harness::app::with;
 use crate::harness::ekiden::verb;
@@ -7,7 +7,7 @@ use crate::harness::{Tool, eventually, have, seconds, web};
 use serde_json::{Value, json};
 
 #[test]
-fn most_nodes_are_given_up_when_somebody_says_that_they_are_lost() {
+fn open_breaker_blocks_replacement_until_forced() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -30,14 +30,14 @@ fn most_nodes_are_given_up_when_somebody_says_that_they_are_lost() {
     assert!(shown.code == 0 && shown.err.contains("3 of 4 nodes are silent"), "{shown:?}");
     let alive = |it: &&Value| it["slaveId"] == "node-1" && it["state"] == "TASK_RUNNING";
     let n_alive = || cluster.app("/a")["tasks"].as_array().into_iter().flatten().filter(alive).count();
-    assert!(n_alive() < 4, "what is silent is not replaced");
+    assert!(n_alive() < 4, "instances on unresponsive nodes are not replaced");
 
     let forced = verb(&cluster, &["breaker", "force"]);
     assert!(forced.code == 0 && forced.err.contains("given up: node-2, node-3, node-4"), "{forced:?}");
-    eventually("what ran there runs elsewhere", seconds(40), || if n_alive() == 4 { Ok(()) } else { Err(n_alive()) });
+    eventually("the instances are replaced on the remaining node", seconds(40), || if n_alive() == 4 { Ok(()) } else { Err(n_alive()) });
     eventually("the breaker is closed", seconds(10), || match breaker() {
         it if it["open"] == false => Ok(()),
         it => Err(it),
     });
-    assert_eq!(verb(&cluster, &["node", "forget", "node-4", "--yes"]).code, 0, "it is lost like any other");
+    assert_eq!(verb(&cluster, &["node", "forget", "node-4", "--yes"]).code, 0, "the node can be removed like any lost node");
 }

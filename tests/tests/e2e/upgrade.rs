@@ -1,7 +1,7 @@
-//! A cluster gets another program, one process after the other, and nobody notices.
+//! A rolling upgrade, one process at a time, without failed requests.
 //!
-//! The program before is the one that `EKIDEN_BEFORE` names: `make upgrade FROM=COMMIT` builds it. Without that it is this
-//! one too, and what is shown is that every process can be stopped and started while others answer.
+//! `EKIDEN_BEFORE` names the old binary, and `make upgrade FROM=COMMIT` builds it. Without it, both binaries are the
+//! current one, which tests a rolling restart.
 
 mod without_certificates;
 
@@ -23,7 +23,7 @@ fn release_without_certificates() -> Option<PathBuf> {
 }
 
 #[test]
-fn a_cluster_is_upgraded_and_taken_back_while_every_request_is_answered() {
+fn upgrade_and_downgrade_fail_no_request() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -45,9 +45,9 @@ fn a_cluster_is_upgraded_and_taken_back_while_every_request_is_answered() {
             let mut n_asked = 0;
             while !over.load(Ordering::Relaxed) {
                 ask_one_of(&members.map(|it| it.http), n_asked);
-                http::get(instances[n_asked % 2], "/").expect("the service answers");
+                http::get(instances[n_asked % 2], "/").expect("the service responds");
                 n_asked += 1;
-                // The machine has more to do than this.
+                // Leave CPU for the cluster.
                 std::thread::sleep(Duration::from_millis(10));
             }
             n_asked
@@ -55,7 +55,7 @@ fn a_cluster_is_upgraded_and_taken_back_while_every_request_is_answered() {
         let upgraded = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
             world.upgrade_member(0, true);
             world.upgrade_member(1, true);
-            // Somebody is not content with it, and goes back: nothing was written yet that the one before could not read.
+            // A downgrade still works, because nothing has been written in a newer format yet.
             world.upgrade_member(1, false);
             world.upgrade_member(1, true);
             world.upgrade_member(2, true);
@@ -64,17 +64,17 @@ fn a_cluster_is_upgraded_and_taken_back_while_every_request_is_answered() {
             members[2].deploy(&web("/later", 1));
         }));
         over.store(true, Ordering::Relaxed);
-        let n_asked = prober.join().expect("every request is answered");
-        upgraded.expect("it is upgraded");
+        let n_asked = prober.join().expect("every request succeeds");
+        upgraded.expect("the upgrade succeeds");
         n_asked
     });
-    figure("requests answered during an upgrade", n_asked);
+    figure("requests served during an upgrade", n_asked);
     let after = docker::running(&world.id);
     assert!(containers.iter().all(|(id, since)| after.get(id) == Some(since)), "{containers:?} {after:?}");
 }
 
-/// Asks as a client with a list of members does: where nobody listens it takes the next one. An answer that breaks off, or
-/// says that it cannot be done now, is a failure.
+/// Sends a request like a client with a server list, trying the next server if a connection is refused. A truncated or
+/// unavailable response fails the test.
 fn ask_one_of(members: &[SocketAddr; 3], first: usize) {
     for n in first..first + members.len() {
         let address = members[n % members.len()];
@@ -82,11 +82,11 @@ fn ask_one_of(members: &[SocketAddr; 3], first: usize) {
         match http::get(address, "/v2/apps//web") {
             Ok(answer) if answer.status == 200 => return,
             Err(error) if error.kind() == ErrorKind::ConnectionRefused => {}
-            // Linux resets who connects in the microseconds in which a listener closes.
+            // Linux resets connections that arrive just as a listener closes.
             Err(error) if error.kind() == ErrorKind::ConnectionReset && is_gone() => {}
-            Ok(answer) => panic!("request {first} to member {}: {answer}", n % members.len() + 1),
-            Err(error) => panic!("request {first} to member {}: {error}", n % members.len() + 1),
+            Ok(answer) => panic!("request {first} to server {}: {answer}", n % members.len() + 1),
+            Err(error) => panic!("request {first} to server {}: {error}", n % members.len() + 1),
         }
     }
-    panic!("request {first}: no member listens");
+    panic!("request {first}: no server is listening");
 }

@@ -1,4 +1,4 @@
-//! Tokens: through any member, by clients that know Marathon alone, and until they are revoked.
+//! Token authentication through any server, with Marathon clients, and revocation.
 
 use crate::harness::cluster::{Cluster, text};
 use crate::harness::ekiden::verb;
@@ -10,17 +10,17 @@ use serde_json::{Value, json};
 use std::net::SocketAddr;
 use std::path::Path;
 
-/// Asks in the name of who has a token.
+/// Sends a request with a bearer token.
 fn ask(cluster: Cluster, token: &str, line: &str, body: &Value) -> Answer {
     let (method, path) = line.split_once(' ').expect("a method and a path");
     let bearer = format!("Bearer {token}");
     let headers = [("authorization", bearer.as_str()), ("content-type", "application/json")];
     let body = if body.is_null() { Vec::new() } else { body.to_string().into_bytes() };
-    http::exchange(cluster.http, &http::request(method, path, &headers, &body)).expect("an answer")
+    http::exchange(cluster.http, &http::request(method, path, &headers, &body)).expect("a response")
 }
 
 #[test]
-fn whoever_has_a_token_may_do_what_it_is_for_through_any_member_until_it_is_revoked() {
+fn token_grants_its_scope_on_any_server_until_revoked() {
     if !have(&[Tool::Docker, Tool::Python, Tool::Prometheus]) {
         return;
     }
@@ -35,12 +35,12 @@ fn whoever_has_a_token_may_do_what_it_is_for_through_any_member_until_it_is_revo
 
     let root = text(&follower.post("/v3/tokens", &json!({ "name": "root", "role": "admin" }))["token"]).to_owned();
     for member in members {
-        eventually("nobody gets in without a token", seconds(5), || {
+        eventually("requests without a token are rejected", seconds(5), || {
             let answer = http::get(member.http, "/v2/apps").map_err(|it| it.to_string())?;
             if answer.status == 401 { Ok(()) } else { Err(answer.to_string()) }
         });
     }
-    // Good everywhere as soon as it is there.
+    // A new token works on every server immediately.
     let make = |name: &str, role: &str, scope: &str| {
         let wish = json!({ "name": name, "role": role, "scope": scope });
         text(&ask(members[leader], &root, "POST /v3/tokens", &wish).good()["token"]).to_owned()
@@ -59,12 +59,12 @@ fn whoever_has_a_token_may_do_what_it_is_for_through_any_member_until_it_is_revo
     let said = verb(&follower, &["whoami", "--token-file", &file]);
     assert_eq!((said.code, said.out.as_str()), (0, "ci, deployer of /pay\n"), "{}", said.err);
     let said = verb(&follower, &["app", "restart", "/other/web", "--token-file", &file]);
-    assert_eq!(said.code, 66, "what he may not see is not there: {}", said.err);
+    assert_eq!(said.code, 66, "an app outside the scope is not found: {}", said.err);
     assert_eq!(verb(&follower, &["app", "list"]).code, 77);
 
     assert_eq!(ask(follower, &root, "DELETE /v3/tokens/ci", &Value::Null).status, 204);
     for member in members {
-        eventually("it is good for nothing", seconds(5), || {
+        eventually("the token is revoked", seconds(5), || {
             let answer = ask(member, &ci, "GET /v2/apps", &Value::Null);
             if answer.status == 401 { Ok(()) } else { Err(answer.to_string()) }
         });
@@ -73,7 +73,7 @@ fn whoever_has_a_token_may_do_what_it_is_for_through_any_member_until_it_is_revo
     assert_eq!(left["apps"].as_array().map(Vec::len), Some(1), "{left}");
 }
 
-/// Every member's metrics are read with a token from a file.
+/// Asserts that Prometheus scrapes every server with a token from a file.
 pub(crate) fn prometheus_scrapes(world: &World<3>, members: &[Cluster; 3], token: &str, way: &str) {
     let file = world.scratch.write("metrics-token", token);
     let targets: Vec<_> = members.iter().map(|it| format!("'{}'", it.http)).collect();
@@ -94,7 +94,7 @@ pub(crate) fn prometheus_scrapes(world: &World<3>, members: &[Cluster; 3], token
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
     let log = world.scratch.path("prometheus.log");
     let mut prometheus = Process::start("prometheus", &Tool::Prometheus.path(), &args, &log);
-    eventually("every member's metrics are read", seconds(30), || {
+    eventually("Prometheus scrapes every server", seconds(30), || {
         prometheus.check();
         let answer = http::get(address, "/api/v1/query?query=sum(up)").map_err(|it| it.to_string())?.json();
         if answer["data"]["result"][0]["value"][1] == "3" { Ok(()) } else { Err(answer.to_string()) }

@@ -1,4 +1,4 @@
-//! The operators' verbs against a real server: what they print, and how they end.
+//! CLI output and exit codes against a real server.
 
 use crate::harness::app::{with, with_image};
 use crate::harness::ekiden::{Said, verb};
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use std::net::SocketAddr;
 
 #[test]
-fn each_end_of_a_deployment_has_its_exit_code() {
+fn deployment_outcomes_have_distinct_exit_codes() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -19,7 +19,7 @@ fn each_end_of_a_deployment_has_its_exit_code() {
 
     let deployed = ends(&cluster, 0, &["deploy", &web_json, "--wait", "--timeout", "60s"]);
     assert!(deployed.err.contains("/demo/web") && deployed.err.contains("3/3 healthy"), "{deployed:?}");
-    assert!(!deployed.err.contains('\u{1b}'), "no escape sequences where nobody looks: {deployed:?}");
+    assert!(!deployed.err.contains('\u{1b}'), "no escape sequences without a terminal: {deployed:?}");
     assert_eq!(cluster.tasks("/demo/web").len(), 3);
     let unchanged = ends(&cluster, 0, &["deploy", &web_json, "--wait"]);
     assert!(unchanged.err.contains("unchanged"), "{unchanged:?}");
@@ -35,13 +35,13 @@ fn each_end_of_a_deployment_has_its_exit_code() {
     let failing = with(web("/failing", 1), json!({ "args": ["--never-healthy", "--exit-after-ms", "20"] }));
     let failing_json = write("failing.json", &failing);
     let failed = ends(&cluster, 3, &["deploy", &failing_json, "--wait", "--fail-fast", "--timeout", "30s"]);
-    assert!(failed.err.contains("exit"), "it says how the instance failed: {failed:?}");
+    assert!(failed.err.contains("exit"), "the output reports how the instance failed: {failed:?}");
     ends(&cluster, 0, &["app", "remove", "/failing", "--yes", "--wait"]);
 
     let huge = with(web("/huge", 1), json!({ "mem": 100_000_000 }));
     let huge_json = write("huge.json", &huge);
     let unplaced = ends(&cluster, 8, &["deploy", &huge_json, "--wait", "--fail-fast", "--timeout", "30s"]);
-    assert!(unplaced.err.contains("mem"), "it says what is missing: {unplaced:?}");
+    assert!(unplaced.err.contains("mem"), "the output names the missing resource: {unplaced:?}");
     let waits = ends(&cluster, 0, &["queue"]);
     assert!(waits.out.contains("/huge"), "{waits:?}");
     ends(&cluster, 0, &["app", "remove", "/huge", "--yes", "--wait"]);
@@ -65,9 +65,9 @@ fn each_end_of_a_deployment_has_its_exit_code() {
     assert!(unreachable.err.contains(&nobody.http.to_string()), "{unreachable:?}");
 }
 
-/// An update over a healthy version: one that dies soon after its start, and one that never becomes healthy.
+/// Updates a healthy app to a version that exits right away, and to one that never becomes healthy.
 #[test]
-fn a_deployment_that_fails_ends_with_what_its_instances_left_behind() {
+fn failed_deployment_prints_diagnostics() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -77,8 +77,8 @@ fn a_deployment_that_fails_ends_with_what_its_instances_left_behind() {
     cluster.deploy(&web("/web", 1));
     for (fields, rolls_back, code, evidence) in [
         (json!({ "args": ["--never-healthy"] }), "true", 5, "last health check: answered 503 Service Unavailable: "),
-        (json!({ "args": ["--never-healthy", "--exit-after-ms", "20"] }), "true", 5, "exiting after 20ms, as told\n"),
-        (json!({ "args": ["--never-healthy", "--exit-after-ms", "20"] }), "false", 3, "exiting after 20ms, as told\n"),
+        (json!({ "args": ["--never-healthy", "--exit-after-ms", "20"] }), "true", 5, "exiting after 20ms, as requested\n"),
+        (json!({ "args": ["--never-healthy", "--exit-after-ms", "20"] }), "false", 3, "exiting after 20ms, as requested\n"),
     ] {
         let labels = json!({ "EKIDEN_DEPLOYMENT_DEADLINE": "8", "EKIDEN_DEPLOYMENT_ROLLBACK": rolls_back });
         let app = with(with(web("/web", 1), fields), json!({ "labels": labels }));
@@ -88,7 +88,7 @@ fn a_deployment_that_fails_ends_with_what_its_instances_left_behind() {
         assert!(failed.err.contains("last lines of web.") && failed.err.contains("listens on port"), "{failed:?}");
         assert!(failed.err.contains("why: no progress for 8 s; "), "{failed:?}");
 
-        // The same with nothing but a client of HTTP.
+        // The API reports the same diagnostics.
         let deployments = cluster.get("/v3/deployments")["deployments"].clone();
         let failed = deployments.as_array().unwrap().iter().rev().find(|it| it["status"] == "failed").unwrap();
         let told = &failed["evidence"][0];
@@ -98,7 +98,7 @@ fn a_deployment_that_fails_ends_with_what_its_instances_left_behind() {
 }
 
 #[test]
-fn every_verb_that_shows_something_prints_a_table_and_json() {
+fn show_commands_print_table_and_json() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -135,7 +135,7 @@ fn every_verb_that_shows_something_prints_a_table_and_json() {
     assert_eq!(cluster.tasks("/demo/web").len(), 2);
 
     ends(&cluster, 0, &["task", "kill", task]);
-    eventually("it is replaced", seconds(30), || {
+    eventually("the task is replaced", seconds(30), || {
         let now = cluster.tasks("/demo/web");
         if now.len() == 2 && now.iter().all(|it| it.id != task) { Ok(()) } else { Err(format!("{now:?}")) }
     });

@@ -1,4 +1,4 @@
-//! What is seen of a cluster from outside: what instances use, on the command line, by HTTP and as Prometheus scrapes it.
+//! Resource usage as reported by the CLI, the API and the agents' Prometheus metrics.
 
 use crate::harness::cluster::Cluster;
 use crate::harness::ekiden::verb;
@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 
 const APP: &str = "/watch/web";
 
-/// The lines of an agent's or a member's metrics that begin so.
+/// Returns the metric lines that start with `begin`.
 fn metrics(address: SocketAddr, begin: &str) -> Vec<String> {
     let request = http::request("GET", "/metrics", &[("accept", "text/plain")], b"");
     let text = http::exchange(address, &request).map(|it| it.text()).unwrap_or_default();
@@ -22,7 +22,7 @@ fn sum(lines: &[String]) -> f64 {
 }
 
 #[test]
-fn what_instances_use_is_told_by_any_member_and_by_their_agents() {
+fn servers_and_agents_report_resource_usage() {
     if !have(&[Tool::Docker]) {
         return;
     }
@@ -38,11 +38,11 @@ fn what_instances_use_is_told_by_any_member_and_by_their_agents() {
     app["constraints"] = json!([["hostname", "UNIQUE"]]);
     app["mem"] = 64.into();
     let tasks = leading.deploy(&app);
-    http::get(tasks[0].address(), "/memory?mib=24").expect("it takes memory");
-    http::get(tasks[0].address(), "/burn?seconds=40").expect("it burns");
+    http::get(tasks[0].address(), "/memory?mib=24").expect("the instance allocates memory");
+    http::get(tasks[0].address(), "/burn?seconds=40").expect("the instance uses CPU");
 
-    // Through a member that does not lead.
-    let busy = eventually("its use is measured", seconds(40), || {
+    // Query through a follower.
+    let busy = eventually("the usage is measured", seconds(40), || {
         let told = other.get(&format!("/v3/stats?app={APP}&since=1m"));
         let of_it = |it: &&Value| it["instance"] == tasks[0].id.as_str();
         let Some(busy) = told["instances"].as_array().into_iter().flatten().find(of_it).cloned() else {
@@ -62,23 +62,23 @@ fn what_instances_use_is_told_by_any_member_and_by_their_agents() {
     let top = verb(&other, &["top", "/watch"]);
     let short = tasks[0].id.rsplit('-').next().expect("an id");
     let first = top.out.lines().nth(1).unwrap_or_default();
-    assert!(top.code == 0 && first.contains(short) && first.contains("/64M"), "what uses most comes first: {top:?}");
+    assert!(top.code == 0 && first.contains(short) && first.contains("/64M"), "the busiest instance is listed first: {top:?}");
     for (args, expect) in [(&["top"][..], APP), (&["top", "--nodes"], "node-second")] {
         let told = verb(&leading, args);
         assert!(told.code == 0 && told.out.contains(expect), "{told:?}");
     }
 
     let agents = ports.map(|it| SocketAddr::from(([127, 0, 0, 1], it)));
-    let lines = eventually("both agents print it", seconds(20), || {
+    let lines = eventually("both agents export the metric", seconds(20), || {
         let of_both = agents.iter().flat_map(|it| metrics(*it, "ekiden_instance_cpu_seconds_total"));
         let lines: Vec<String> = of_both.collect();
         if lines.len() == 2 && sum(&lines) > 1.0 { Ok(lines) } else { Err(format!("{lines:?}")) }
     });
     assert!(lines[0].contains(r#"{app="/watch/web",node="node-first",slot="0"}"#), "{lines:?}");
 
-    // What the kernel ends for want of memory is counted, and is there when it is gone.
+    // An OOM kill is counted, and stays visible after the container is gone.
     http::get(tasks[1].address(), "/memory?mib=200").ok();
-    eventually("it is out of memory", seconds(40), || {
+    eventually("the instance is OOM-killed", seconds(40), || {
         let lines: Vec<String> = agents.iter().flat_map(|it| metrics(*it, "ekiden_instance_oom_kills_total")).collect();
         let told = other.get(&format!("/v3/stats?instance={}", tasks[1].id));
         let is_gone = told["instances"][0]["failed"] == true && told["total"].to_string().contains("\"oomKills\":1");

@@ -1,4 +1,4 @@
-//! The whole way of a change: from a pull request to customers, and back where it was bad.
+//! The delivery pipeline, from a pull request to production, including the rollback of a bad release.
 
 use crate::harness::app::with;
 use crate::harness::ekiden::{Said, verb_in};
@@ -10,7 +10,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Instant;
 
-/// One repository: two services, and a database that fills itself when it is new.
+/// A project with two services and a database that seeds itself.
 fn shop() -> Value {
     let quick = json!({ "EKIDEN_MIN_LIVE": "0" });
     let db = json!({
@@ -30,16 +30,15 @@ fn shop() -> Value {
     })
 }
 
-/// Runs git in a folder.
 fn git(dir: &Path, args: &[&str]) {
     let who = ["-c", "user.name=Ada", "-c", "user.email=ada@example.com", "-c", "init.defaultBranch=main"];
     let done =
-        std::process::Command::new("git").arg("-C").arg(dir).args(who).args(args).output().expect("git is there");
+        std::process::Command::new("git").arg("-C").arg(dir).args(who).args(args).output().expect("run git");
     assert!(done.status.success(), "{args:?}: {done:?}");
 }
 
 #[test]
-fn a_change_goes_from_its_pull_request_to_customers_and_a_bad_one_goes_back() {
+fn change_reaches_production_and_bad_release_rolls_back() {
     if !have(&[Tool::Docker, Tool::Consul]) {
         return;
     }
@@ -47,9 +46,9 @@ fn a_change_goes_from_its_pull_request_to_customers_and_a_bad_one_goes_back() {
     let consul = Consul::start();
     let dev = Dev::start(&["--consul", &consul.url(), "--deployment-pin"]);
     let cluster = dev.cluster();
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("create temp dir");
     let dir = dir.path();
-    fs::write(dir.join("ekiden.json"), shop().to_string()).expect("it is written");
+    fs::write(dir.join("ekiden.json"), shop().to_string()).expect("write app file");
     git(dir, &["init", "--quiet"]);
     git(dir, &["add", "."]);
     git(dir, &["commit", "--quiet", "--message", "feat: a shop"]);
@@ -61,22 +60,22 @@ fn a_change_goes_from_its_pull_request_to_customers_and_a_bad_one_goes_back() {
     };
     let serves = |app: &str, version: &str| {
         let task = &cluster.settled(app, 1)[0];
-        let answer = http::get(task.address(), "/env").expect("it answers").json();
+        let answer = http::get(task.address(), "/env").expect("the instance responds").json();
         assert_eq!(answer["VERSION"], version, "{app}");
         answer
     };
     let mut began = Instant::now();
     let mut stage = |name: &str| {
-        figure(&format!("whole way, {name}"), format!("{:.1} s", began.elapsed().as_secs_f64()));
+        figure(&format!("pipeline, {name}"), format!("{:.1} s", began.elapsed().as_secs_f64()));
         began = Instant::now();
     };
     does(0, &["deploy", "--env", "staging", "--wait"]);
     serves("/staging/shop/api", "1");
     let running = || docker::running(dev.id()).into_keys().collect::<BTreeSet<String>>();
     let before = running();
-    stage("staging as it was");
+    stage("initial staging deploy");
 
-    // A pull request changes the api, and has a database of its own.
+    // A pull request changes the API and gets its own database.
     does(0, &["exec", "/staging/shop/db", "--", "sh", "-c", "echo real > /data/rows"]);
     does(0, &["data", "snapshot", "/staging/shop/db", "--name", "shop-db"]);
     let sets = ["--set", "api=ekiden-demo:2", "--data", "db=/shop-db"];
@@ -89,12 +88,12 @@ fn a_change_goes_from_its_pull_request_to_customers_and_a_bad_one_goes_back() {
     let rows = does(0, &["exec", "/previews/pr-7/db", "--", "cat", "/data/rows"]);
     assert_eq!(rows.out.trim(), "real");
     does(0, &["preview", "sleep", "7", "--wait"]);
-    assert_eq!(running(), before, "it runs nothing");
+    assert_eq!(running(), before, "a suspended preview runs nothing");
     does(0, &["preview", "wake", "7", "--wait"]);
     serves("/previews/pr-7/api", "2");
-    stage("its tests");
+    stage("preview tests");
 
-    // Is it slower than the one before? Both are the same program.
+    // Run the performance gate. Both builds are identical.
     let build = "i=0; while [ $i -lt 20000 ]; do i=$((i+1)); done";
     does(0, &["perf", "compare", "--max-blocks", "5", "--fail", "50%", "--app", "staging/shop/api", build, build]);
     let kept = cluster.get("/v3/perf?app=/staging/shop/api");
@@ -106,7 +105,7 @@ fn a_change_goes_from_its_pull_request_to_customers_and_a_bad_one_goes_back() {
     assert_eq!(release, "0.1.0");
     stage("merged and released");
 
-    // Staging is kept for who tests there, and others are told.
+    // Lock staging for the release test. Other users see the reason.
     does(0, &["lock", "/staging", "--reason", "release test", "--for", "10m", "--as", "ci"]);
     let refused = does(6, &["promote", &release, "--to", "staging", "--as", "ben"]);
     assert!(refused.err.contains("release test"), "{refused:?}");
@@ -119,7 +118,7 @@ fn a_change_goes_from_its_pull_request_to_customers_and_a_bad_one_goes_back() {
     serves("/production/shop/api", "2");
     stage("production");
 
-    // The next one never comes up: what was before it is back, and stays until somebody says otherwise.
+    // The next release never becomes healthy. It is rolled back, and the old version is pinned.
     git(dir, &["commit", "--quiet", "--allow-empty", "--message", "fix: nothing"]);
     let bad = does(0, &["release", "create", "--image", "api=ekiden-demo:never-healthy"]).out.trim().to_owned();
     assert_eq!(bad, "0.1.1");
@@ -127,11 +126,11 @@ fn a_change_goes_from_its_pull_request_to_customers_and_a_bad_one_goes_back() {
     serves("/production/shop/api", "2");
     let pinned = does(6, &["promote", &bad, "--to", "production"]);
     assert!(pinned.err.contains("pin"), "{pinned:?}");
-    stage("a bad release, taken back and pinned");
+    stage("bad release rolled back and pinned");
 
     does(0, &["preview", "down", "7", "--wait"]);
     assert_eq!(cluster.get("/v3/environments"), json!({ "environments": [] }));
-    stage("the preview is gone");
+    stage("preview removed");
     let flow = cluster.get("/v3/flow?to=production");
     assert_eq!(
         (&flow["releases"][0]["release"], &flow["failed"]),

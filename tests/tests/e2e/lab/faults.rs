@@ -1,61 +1,61 @@
-//! What breaks.
+//! The faults that the chaos test injects.
 
 use super::{N, does};
 
-/// A small generator, so that a number names a whole run (D. Lehmer; modulus 2^64).
+/// A linear congruential generator (modulus 2^64), so that a seed determines a run's faults.
 pub(super) struct Dice(pub(super) u64);
 
 impl Dice {
-    /// A number below `n`.
+    /// Returns a number below `n`.
     pub(super) fn roll(&mut self, n: u64) -> u64 {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) % n
     }
 }
 
-/// Something that goes wrong, on which machine.
+/// A fault and the host that it affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fault {
-    /// It is without power.
+    /// Power loss.
     Power(u64),
-    /// It is without power, and what was not synced to its disk is lost.
+    /// Power loss that also discards unsynced disk writes.
     Crash(u64),
-    /// All machines are without power, and what was not synced to their disks is lost.
+    /// A crash of all hosts.
     Blackout,
-    /// It stands still.
+    /// All processes are suspended.
     Freeze(u64),
-    /// It has a fifth of its processor's time.
+    /// CPU is limited to 20%.
     Slow(u64),
-    /// Its cable is pulled.
+    /// The network is disconnected.
     Cable(u64),
-    /// What it sends to another one is lost, but not what it is sent.
+    /// Packets from the first host to the second are dropped, but not the reverse.
     OneWay(u64, u64),
-    /// A third of what it is sent is lost.
+    /// A third of incoming packets are dropped.
     Loss(u64),
-    /// What it is sent comes a fifth of a second late.
+    /// Incoming packets are delayed by 200 ms.
     Delay(u64),
-    /// There is no room on the disk that its member and its agent write to, and its Consul all but its Raft log.
+    /// The disk of the server, the agent and Consul is full, except for Consul's Raft log.
     Disk(u64),
-    /// The clock that its member sees is a day ahead.
+    /// The server's clock is a day ahead.
     Clock(u64),
-    /// Its member is killed.
+    /// The server is killed.
     Member(u64),
-    /// Its agent is killed.
+    /// The agent is killed.
     Agent(u64),
-    /// Its Docker engine hangs.
+    /// The Docker daemon hangs.
     EngineHangs(u64),
-    /// Its Docker engine is killed, and with it its containers.
+    /// The Docker daemon is killed, along with its containers.
     Engine(u64),
-    /// Its Consul hangs.
+    /// Consul hangs.
     ConsulHangs(u64),
-    /// Its Consul is killed.
+    /// Consul is killed.
     Consul(u64),
-    /// Its Consul is killed, and comes back without the services and checks that it was told of.
+    /// Consul is killed and restarts without its registered services and checks.
     ConsulWiped(u64),
 }
 
 impl Fault {
-    /// One of them.
+    /// Draws a random fault.
     pub(super) fn draw(dice: &mut Dice) -> Self {
         let (it, other) = (1 + dice.roll(N), 1 + dice.roll(N));
         match dice.roll(32) {
@@ -80,13 +80,13 @@ impl Fault {
         }
     }
 
-    /// Its name, without the machine's.
+    /// Returns the variant name.
     pub(super) fn kind(self) -> String {
         let all = format!("{self:?}");
         all.split('(').next().unwrap_or_default().to_owned()
     }
 
-    /// The machine that it happens to; all of them where it is none.
+    /// Returns the affected host, or `None` for all hosts.
     const fn machine(self) -> Option<u64> {
         match self {
             Self::Power(it)
@@ -110,12 +110,12 @@ impl Fault {
         }
     }
 
-    /// Whether both can happen at a time: what is without power already cannot be killed.
+    /// Returns whether the faults affect different hosts. A process on a host without power cannot be killed.
     pub(super) fn is_elsewhere_than(self, other: Self) -> bool {
         matches!((self.machine(), other.machine()), (Some(one), Some(other)) if one != other)
     }
 
-    /// Whether it ends the containers of a machine, or keeps them from answering their health checks.
+    /// Returns whether it stops the host's containers or makes them fail health checks.
     pub(super) const fn hurts_containers_of(self, machine: u64) -> bool {
         match self {
             Self::Power(it) | Self::Crash(it) | Self::Freeze(it) | Self::Slow(it) | Self::Engine(it) => it == machine,
@@ -124,7 +124,7 @@ impl Fault {
         }
     }
 
-    /// Whether the Consul of a machine starts anew by it.
+    /// Returns whether it restarts the host's Consul.
     pub(super) const fn restarts_consul_of(self, machine: u64) -> bool {
         match self {
             Self::Power(it) | Self::Crash(it) | Self::Consul(it) | Self::ConsulWiped(it) => it == machine,
@@ -133,7 +133,7 @@ impl Fault {
         }
     }
 
-    /// Makes it so.
+    /// Injects the fault.
     pub(super) fn begin(self) {
         let said = match self {
             Self::Power(it) => does(&format!("off {it}")),
@@ -158,7 +158,7 @@ impl Fault {
         print!("{said}");
     }
 
-    /// Ends it. What was killed is started again by its own machine.
+    /// Heals the fault. Each host restarts its killed processes itself.
     pub(super) fn end(self) {
         match self {
             Self::Power(it) | Self::Crash(it) => does(&format!("on {it}")),

@@ -1,5 +1,4 @@
-//! A machine is lost for good while its apps are used, and an empty one takes its place, as `docs/operations.md` has it:
-//! `make failover`.
+//! Replaces a permanently lost host under load, following the documented procedure. Run it with `make failover`.
 
 use super::{Ends, Lab, N, address, does, named, web};
 use crate::harness::cluster::{list, text};
@@ -14,7 +13,7 @@ use std::time::Duration;
 
 const APP: &str = "/used";
 
-/// Who asks Consul where the app is, and goes there, all the time.
+/// A client that continuously looks the app up in Consul and calls it.
 #[derive(Default)]
 struct User {
     over: AtomicBool,
@@ -43,57 +42,56 @@ impl User {
 }
 
 #[test]
-#[ignore = "breaks machines that it needs first: make failover"]
-fn an_empty_machine_takes_the_place_of_one_that_is_lost_for_good() {
+#[ignore = "needs the lab hosts and disrupts them: make failover"]
+fn replaces_lost_host_without_failed_requests() {
     if !have(&[Tool::Docker, Tool::Consul, Tool::Faketime]) {
         return;
     }
     let (lab, program) = (Lab::form(), ekiden().display().to_string());
     let lost = N;
-    lab.ask("POST", "/v2/apps", &web(APP, 6)).expect("it is taken");
-    eventually("all instances are there", seconds(60), || lab.trouble());
+    lab.ask("POST", "/v2/apps", &web(APP, 6)).expect("the app is accepted");
+    eventually("all instances are running", seconds(60), || lab.trouble());
     let user = User::default();
     thread::scope(|scope| {
         let _ends = Ends(&user.over);
         does(&format!("off {lost}"));
         let here = address(lost, 0).ip().to_string();
-        eventually("others serve", seconds(60), || {
+        eventually("the replacements are healthy", seconds(60), || {
             let there = named(1, APP)?;
             if there.len() == 6 && there.iter().all(|it| it.0 != here) { Ok(()) } else { Err(format!("{there:?}")) }
         });
         scope.spawn(|| user.go_on(1));
 
-        // A new machine under the old one's name and address, with nothing on it.
+        // Bring up an empty host with the old name and address.
         let own = lab.own(lost);
-        fs::remove_file(format!("{own}/disk.img")).expect("its disk");
-        fs::remove_dir_all(format!("{own}/raft")).expect("its Consul's log");
-        fs::remove_dir_all(format!("{own}/docker")).expect("its engine's images");
+        fs::remove_file(format!("{own}/disk.img")).expect("remove the disk image");
+        fs::remove_dir_all(format!("{own}/raft")).expect("remove Consul's Raft log");
+        fs::remove_dir_all(format!("{own}/docker")).expect("remove Docker's data");
         does(&format!("on {lost}"));
-        eventually("its engine answers", seconds(60), || engine_answers(&lab, lost));
+        eventually("Docker responds", seconds(60), || engine_answers(&lab, lost));
         lab.load_images();
-        // Replacing a member: another one joins, and the lost one is removed.
+        // Replace the server: join a new one, then remove the lost one.
         let members = lab.ask("GET", "/v3/members", &Value::Null).expect("members");
-        let gone = list(&members["members"]).find(|it| text(&it["address"]).starts_with(&here)).expect("it is listed");
-        let gone = gone["id"].as_u64().expect("its number");
+        let gone = list(&members["members"]).find(|it| text(&it["address"]).starts_with(&here)).expect("the lost server is listed");
+        let gone = gone["id"].as_u64().expect("a server id");
         lab.join(lost, "server", "member", &program);
         does(&format!("in 1 {program} --url http://{} member remove {gone}", address(1, 8080)));
-        // Its node never returns, and the machine gets one of its own.
+        // Remove the lost node and join the host as a new one.
         does(&format!("in 1 {program} --url http://{} node forget machine-{lost} --yes", address(1, 8080)));
         lab.join(lost, "agent", "agent", &program);
-        eventually("the machine is one of three again", seconds(60), || lab.trouble());
+        eventually("the cluster has three nodes again", seconds(60), || lab.trouble());
         lab.ask("PUT", &format!("/v2/apps{APP}?force=true"), &serde_json::json!({ "instances": 9 }))
-            .expect("it is taken");
-        eventually("all is as wanted, on three machines", seconds(120), || lab.trouble());
-        let there = named(1, APP).expect("Consul answers");
-        assert!(there.iter().any(|it| it.0 == here), "the new machine has some: {there:?}");
-        assert_eq!(user.refused(), 0, "nobody was refused while the machine was replaced");
+            .expect("the change is accepted");
+        eventually("the cluster converges on three hosts", seconds(120), || lab.trouble());
+        let there = named(1, APP).expect("Consul responds");
+        assert!(there.iter().any(|it| it.0 == here), "the new host runs instances: {there:?}");
+        assert_eq!(user.refused(), 0, "no request failed during the replacement");
     });
-    assert!(user.answered.load(Ordering::Relaxed) > 50, "there was a user");
+    assert!(user.answered.load(Ordering::Relaxed) > 50, "the client sent enough requests");
     let (answered, refused) = (user.answered.load(Ordering::Relaxed), user.refused());
-    figure("a machine was lost for good and replaced", format!("{answered} requests answered, {refused} refused"));
+    figure("replacement of a lost host", format!("{answered} requests succeeded, {refused} failed"));
 }
 
-/// Whether a machine's engine answers.
 fn engine_answers(lab: &Lab, n: u64) -> Result<(), String> {
     let said =
         crate::harness::process::run("docker", &["--host", &format!("unix://{}/docker.sock", lab.own(n)), "info"]);

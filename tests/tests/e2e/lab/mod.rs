@@ -1,14 +1,14 @@
-//! Three machines, each with a member, an agent, a Consul and a Docker engine of its own, that can be broken:
-//! `tests/lab/machines` makes them. What needs them is not part of `make test`.
+//! Tests on three lab hosts, each with its own server, agent, Consul and Docker daemon. `tests/lab/machines` creates
+//! the hosts and injects faults. These tests are not part of `make test`.
 //!
-//! | read | to learn |
+//! | Module | Contents |
 //! |---|---|
-//! | [`faults`] | what breaks |
-//! | [`chaos`] | whether all is as wanted again after it: `make chaos` |
-//! | [`witness`] | whether containers were ended on the way |
-//! | [`failover`] | how long it takes until somebody else serves: `make failover` |
-//! | [`lost`] | how a machine is replaced that never comes back: `make failover` |
-//! | [`steady`] | what costs nobody an instance: `make failover` |
+//! | [`faults`] | the fault kinds |
+//! | [`chaos`] | convergence after random faults: `make chaos` |
+//! | [`witness`] | checks that no container stopped without a reason |
+//! | [`failover`] | failover time: `make failover` |
+//! | [`lost`] | replacing a permanently lost host: `make failover` |
+//! | [`steady`] | faults that must not cause node loss: `make failover` |
 
 mod chaos;
 mod failover;
@@ -28,16 +28,16 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// How many machines.
+/// The number of hosts.
 const N: u64 = 3;
 
-/// The machines, and the cluster on them.
+/// The lab hosts and their cluster.
 struct Lab {
     dir: PathBuf,
     members: Vec<Cluster>,
 }
 
-/// Sends everybody home when it goes, also by a panic: nobody would wait for those who never end.
+/// Sets a stop flag on drop, so that scoped threads also exit after a panic.
 struct Ends<'a>(&'a AtomicBool);
 
 impl Drop for Ends<'_> {
@@ -46,18 +46,18 @@ impl Drop for Ends<'_> {
     }
 }
 
-/// What serves an app, by host and port.
+/// The host and port of each instance of an app.
 type Served = BTreeSet<(String, u16)>;
 
 fn address(n: u64, port: u16) -> SocketAddr {
     SocketAddr::from(([10, 77, 0, 10 + n as u8], port))
 }
 
-/// The demo's app under another name. All machines share one processor here: who answers late is not replaced at once, which
-/// would make the others late.
+/// The demo app with lenient health checks. All hosts share the same CPUs, so replacing a slow instance would slow down
+/// the others.
 fn web(id: &str, instances: u32) -> Value {
     let mut app = crate::harness::web(id, instances);
-    // Three machines of two cores have room for all that there is, and for what an update has besides.
+    // Leave room on three two-core hosts for all apps plus their updates.
     app["cpus"] = json!(0.05);
     let check = &mut app["healthChecks"][0];
     check["timeoutSeconds"] = json!(5);
@@ -66,25 +66,24 @@ fn web(id: &str, instances: u32) -> Value {
     app
 }
 
-/// Runs a verb of `machines`.
+/// Runs a `tests/lab/machines` command.
 fn does(verb: &str) -> String {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("lab/machines");
     says(script, &verb.split(' ').collect::<Vec<_>>())
 }
 
-/// What a machine's Consul names to whoever asks for an app by DNS: what stands in the catalog on nodes that live.
+/// Returns what a host's Consul would serve over DNS for an app: the catalog entries on live nodes.
 fn named(n: u64, app: &str) -> Result<Served, String> {
-    // As DNS has it: each Consul answers with what it knows, whoever leads.
+    // Like DNS, allow stale reads from any Consul server.
     named_as(n, app, "stale")
 }
 
-/// The same in one of Consul's consistency modes.
+/// Like `named`, with a Consul consistency mode.
 fn named_as(n: u64, app: &str, mode: &str) -> Result<Served, String> {
     ask_consul(n, app, mode).map(|it| it.0)
 }
 
-/// Follows what is [`named`]: each call waits a while for news. To ask all the time would take a twentieth of the
-/// processors that the machines share.
+/// Returns a closure that long-polls [`named`]. Busy polling would use 5% of the CPU that the hosts share.
 fn follow(n: u64, app: &str) -> impl FnMut() -> Result<Served, String> {
     let mut index = 0;
     move || {
@@ -94,7 +93,7 @@ fn follow(n: u64, app: &str) -> impl FnMut() -> Result<Served, String> {
     }
 }
 
-/// What serves an app, and as of which index of Consul.
+/// Returns an app's endpoints and Consul's index.
 fn ask_consul(n: u64, app: &str, query: &str) -> Result<(Served, u64), String> {
     let service: Vec<&str> = app.trim_start_matches('/').rsplit('/').collect();
     let path = format!("/v1/health/service/{}?passing&{query}", service.join("-"));
@@ -107,13 +106,13 @@ fn ask_consul(n: u64, app: &str, query: &str) -> Result<(Served, u64), String> {
 }
 
 impl Lab {
-    /// The machines, with nothing on them.
+    /// Returns the hosts without a cluster.
     fn empty() -> Self {
-        let dir = PathBuf::from(std::env::var("LAB").expect("`scripts/lab` says where the machines are"));
+        let dir = PathBuf::from(std::env::var("LAB").expect("LAB is set by `scripts/lab`"));
         Self { dir, members: (1..=N).map(|it| Cluster { http: address(it, 8080) }).collect() }
     }
 
-    /// Forms a cluster on them, as `docs/operations.md` has it.
+    /// Sets up a cluster on the hosts, following the documented procedure.
     fn form() -> Self {
         let lab = Self::empty();
         let program = ekiden().display().to_string();
@@ -123,14 +122,14 @@ impl Lab {
         }
         does(&format!("in 1 {program} server init --data-dir {}/member", lab.disk(1)));
         lab.ready(1, "server");
-        eventually("the first member answers", seconds(30), || http::get(lab.members[0].http, "/ping"));
+        eventually("the first server responds", seconds(30), || http::get(lab.members[0].http, "/ping"));
         for n in 2..=N {
             lab.join(n, "server", "member", &program);
         }
         for n in 1..=N {
             lab.join(n, "agent", "agent", &program);
         }
-        eventually("all nodes are there", seconds(60), || {
+        eventually("all nodes have joined", seconds(60), || {
             let nodes = lab.ask("GET", "/v3/nodes", &Value::Null)?;
             if list(&nodes["nodes"]).count() as u64 == N { Ok(()) } else { Err(nodes.to_string()) }
         });
@@ -146,7 +145,7 @@ impl Lab {
         format!("{}/disk", self.own(n))
     }
 
-    /// Writes a machine's files, and what it does whenever its power comes.
+    /// Writes a host's config files and boot script.
     fn configure(&self, n: u64, program: &str) {
         let (own, disk, ip) = (self.own(n), self.disk(n), address(n, 0).ip());
         let all = |port| (1..=N).map(|it| format!("\"{}\"", address(it, port))).collect::<Vec<_>>().join(", ");
@@ -159,11 +158,12 @@ impl Lab {
              [docker]\nhost = \"unix://{own}/docker.sock\"\ndisk_max_percent = 100\n[consul]\naddress = \"http://127.0.0.1:8500\"\n",
             all(4800)
         );
-        // Not itself: a Consul that has reached any of these tries no more, and would stay alone where the others were away.
+        // Exclude the host itself. Consul stops retrying after one successful join, so it would stay alone if the
+        // others were down.
         let others: Vec<String> = (1..=N).filter(|it| *it != n).map(|it| address(it, 0).ip().to_string()).collect();
         let consul = json!({
             "node_name": format!("machine-{n}"),
-            // Who comes back with nothing would be another one by chance, whom the others do not let have this name.
+            // A wiped Consul would otherwise pick a random id, and its peers would reject it for reusing the name.
             "node_id": format!("00000000-0000-0000-0000-00000000000{n}"),
             "data_dir": format!("{disk}/consul"),
             "bind_addr": ip,
@@ -175,17 +175,17 @@ impl Lab {
             "disable_update_check": true,
             "log_level": "warn",
             "performance": { "raft_multiplier": 1 },
-            // Who is without power for a moment keeps his vote.
+            // Keep a server's vote during a short outage.
             "autopilot": { "cleanup_dead_servers": false, "server_stabilization_time": "1s" },
         });
-        // Only what is shown, not what time is measured by. Looked at every second.
+        // Fake only the wall clock, not the monotonic clock. The offset is reread every second.
         let clock = format!(
             "LD_PRELOAD={} FAKETIME_TIMESTAMP_FILE={own}/clock FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME_CACHE_DURATION=1",
             Tool::Faketime.path().display()
         );
         let consul_program = Tool::Consul.path().display().to_string();
-        // Consul's Raft log is not on the disk that fills. Consul 1.8 takes an entry for stored that it could not store, and
-        // never starts again with the gap that this leaves (hashicorp/raft, issue 429).
+        // Keep Consul's Raft log off the disk that gets filled. Consul 1.8 treats a failed write as stored, and the
+        // resulting gap prevents it from starting (hashicorp/raft, issue 429).
         let boot = format!(
             "#!/bin/bash\nagain() {{ while :; do \"$@\" >>{own}/$name.log 2>&1; sleep 0.5; done; }}\n\
              mkdir -p {own}/raft {disk}/consul && ln -sfn {own}/raft {disk}/consul/raft\n\
@@ -203,7 +203,7 @@ impl Lab {
             ("boot", boot),
         ];
         for (name, content) in files {
-            std::fs::write(format!("{own}/{name}"), content).expect("the lab's directory");
+            std::fs::write(format!("{own}/{name}"), content).expect("write host config");
         }
         says("chmod", &["+x", &format!("{own}/boot")]);
     }
@@ -212,12 +212,12 @@ impl Lab {
         let (who, first) = (if role == "server" { "member" } else { "agent" }, address(1, 4800));
         let line =
             does(&format!("in 1 {program} server invite {who} --data-dir {}/member --address {first}", self.disk(1)));
-        let words = line.trim().strip_prefix("ekiden ").expect("a line to type");
+        let words = line.trim().strip_prefix("ekiden ").expect("a join command");
         does(&format!("in {n} {program} {words} --data-dir {}/{directory}", self.disk(n)));
         self.ready(n, role);
     }
 
-    /// A daemon has what it needs, and starts from now on whenever its machine does.
+    /// Marks a daemon as configured, so that the boot script starts it from now on.
     fn ready(&self, n: u64, role: &str) {
         does(&format!("in {n} touch {}/{role}.ready", self.disk(n)));
         does(&format!("in {n} sync --file-system {}", self.disk(n)));
@@ -228,7 +228,7 @@ impl Lab {
         let image = self.dir.join("image.tar").display().to_string();
         says("docker", &["save", "--output", &image, "ekiden-demo:1"]);
         (1..=N).for_each(|it| drop(self.docker(it, &["load", "--input", &image])));
-        std::fs::remove_file(&image).expect("it was written");
+        std::fs::remove_file(&image).expect("remove the image archive");
     }
 
     fn docker(&self, n: u64, args: &[&str]) -> String {
@@ -236,14 +236,14 @@ impl Lab {
         says("docker", &[&["--host", &host], args].concat())
     }
 
-    /// The apps of all containers on a machine, by their instances.
+    /// Returns the app of each container on a host, by instance id.
     fn containers(&self, n: u64) -> BTreeMap<String, String> {
         let said =
             self.docker(n, &["ps", "--all", "--format", r#"{{.Label "ekiden.instance"}} {{.Label "ekiden.app"}}"#]);
         said.lines().filter_map(|it| it.split_once(' ')).map(|(name, app)| (name.to_owned(), app.to_owned())).collect()
     }
 
-    /// Asks one member after the other until one answers as asked for.
+    /// Tries each server in turn until one succeeds.
     fn ask(&self, method: &str, path: &str, body: &Value) -> Result<Value, String> {
         let body = if body.is_null() { Vec::new() } else { body.to_string().into_bytes() };
         let mut said = String::new();
@@ -257,10 +257,10 @@ impl Lab {
         Err(said)
     }
 
-    /// What is not as wanted, if anything is not: on every member, on every engine, and in Consul.
+    /// Checks that all servers, Docker daemons and Consul agents have converged.
     fn trouble(&self) -> Result<(), String> {
         let nodes = self.ask("GET", "/v3/nodes", &Value::Null)?;
-        // Where starts have failed the next one is a trial, and nothing here brings one.
+        // After failed starts, a node stays degraded until a trial start, which nothing here triggers.
         let awaits_trial = |it: &Value| list(&it["conditions"]).map(|it| text(&it["name"])).eq(["starts-fail"]);
         let is_well = |it: &&Value| it["status"] == "ready" || (it["status"] == "degraded" && awaits_trial(it));
         let ready = list(&nodes["nodes"]).filter(is_well).filter(|it| it["orphans"].is_null()).count();
@@ -274,7 +274,7 @@ impl Lab {
         let said = self.members.iter().map(|it| http::get(it.http, "/v2/apps?embed=apps.tasks"));
         let all: Vec<Value> = said.map(|it| it.map_or_else(|it| json!(it.to_string()), |it| it.json())).collect();
         if all.iter().any(|it| *it != all[0]) {
-            return Err(format!("members differ: {all:?}"));
+            return Err(format!("servers differ: {all:?}"));
         }
         let mut wanted = BTreeSet::new();
         let mut serving: BTreeMap<&str, Served> = BTreeMap::new();
@@ -290,13 +290,13 @@ impl Lab {
         let on = |n| self.containers(n).into_keys().map(move |it| (address(n, 0).ip().to_string(), it));
         let there: BTreeSet<(String, String)> = (1..=N).flat_map(on).collect();
         if there != wanted {
-            return Err(format!("containers: {:?} are missing, {:?} are nobody's", &wanted - &there, &there - &wanted));
+            return Err(format!("containers: {:?} are missing, {:?} are unexpected", &wanted - &there, &there - &wanted));
         }
         for (app, serving) in serving {
             for n in 1..=N {
                 let named = named(n, app)?;
                 if named != serving {
-                    return Err(format!("{app} is at {serving:?}; the Consul of machine {n} says {named:?}"));
+                    return Err(format!("{app} is at {serving:?}, but Consul on host {n} lists {named:?}"));
                 }
             }
         }

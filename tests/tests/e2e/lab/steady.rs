@@ -1,4 +1,5 @@
-//! What is bad and costs nobody an instance: `make failover`. A node that is given up too soon is a storm of new containers.
+//! Faults that must not replace any instance, because marking a node lost too early causes a launch storm. Run them
+//! with `make failover`.
 
 use super::failover::leader;
 use super::{Lab, N, does, web};
@@ -10,38 +11,38 @@ use std::collections::BTreeSet;
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// The instances that there are. While they are asked for, members may be slow.
+/// Returns the task ids, allowing for slow servers.
 fn instances(lab: &Lab) -> BTreeSet<String> {
-    let tasks = eventually("somebody answers", seconds(60), || lab.ask("GET", "/v2/tasks", &Value::Null));
-    // A node may be given up and be back between two answers.
+    let tasks = eventually("a server responds", seconds(60), || lab.ask("GET", "/v2/tasks", &Value::Null));
+    // Check the logs too, since a node may be lost and return between two polls.
     for it in 1..=N {
-        let said = std::fs::read_to_string(format!("{}/server.log", lab.own(it))).expect("a member's log");
-        assert_eq!(said.lines().find(|it| it.contains("node lost")), None, "member {it}");
+        let said = std::fs::read_to_string(format!("{}/server.log", lab.own(it))).expect("read server log");
+        assert_eq!(said.lines().find(|it| it.contains("node lost")), None, "server {it}");
     }
     list(&tasks["tasks"]).map(|it| text(&it["id"]).to_owned()).collect()
 }
 
-/// Who was well for so long is waited for least of all: each trouble comes out of the blue.
+/// Nodes that have been healthy this long get the shortest heartbeat timeout, so each fault starts from the worst case.
 const WELL_FOR: Duration = Duration::from_secs(65);
 
-/// What a virtual machine may stand still for while it is moved. After two seconds it is taken for lost.
+/// A pause typical of VM live migration. After two seconds the node would be marked lost.
 const STILL_FOR: Duration = Duration::from_millis(1_500);
 
 #[test]
-#[ignore = "breaks machines that it needs first: make failover"]
-fn a_bad_network_and_a_machine_that_is_busy_cost_nobody_an_instance() {
+#[ignore = "needs the lab hosts and disrupts them: make failover"]
+fn packet_loss_and_cpu_starvation_replace_no_instance() {
     if !have(&[Tool::Docker, Tool::Consul, Tool::Faketime]) {
         return;
     }
     let lab = Lab::form();
-    lab.ask("POST", "/v2/apps", &web("/steady", 9)).expect("it is taken");
-    eventually("all instances are there", seconds(60), || lab.trouble());
+    lab.ask("POST", "/v2/apps", &web("/steady", 9)).expect("the app is accepted");
+    eventually("all instances are running", seconds(60), || lab.trouble());
     let before = instances(&lab);
     let length = Duration::from_secs(std::env::var("LENGTH").ok().and_then(|it| it.parse().ok()).unwrap_or(120));
     let all = |verb: &str| (1..=N).for_each(|it| drop(does(&verb.replace('@', &it.to_string()))));
     for (what, begin, end) in [
-        ("three of ten packets are lost, to every machine", "loss @ 30", "pass"),
-        ("every machine has a fifth of its processor's time", "slow @", "fast @"),
+        ("30% packet loss to every host", "loss @ 30", "pass"),
+        ("every host limited to 20% CPU", "slow @", "fast @"),
     ] {
         thread::sleep(WELL_FOR);
         all(begin);
@@ -53,36 +54,36 @@ fn a_bad_network_and_a_machine_that_is_busy_cost_nobody_an_instance() {
             thread::sleep(seconds(1));
         }
         all(end);
-        eventually("all is well again", seconds(60), || lab.trouble());
+        eventually("the cluster converges again", seconds(60), || lab.trouble());
         assert_eq!(instances(&lab), before, "{what}");
-        figure(what, format!("for {length:?}, and nobody was replaced; the slowest answer took {slowest:.1?}"));
+        figure(what, format!("no instance replaced in {length:?}; slowest response {slowest:.1?}"));
     }
     thread::sleep(WELL_FOR);
-    // Shorter than a node may be silent.
+    // Shorter than the heartbeat timeout.
     for round in 0..10 {
         let it = 1 + round % N;
         does(&format!("freeze {it}"));
         thread::sleep(STILL_FOR);
         does(&format!("thaw {it}"));
-        eventually("all is well again", seconds(60), || lab.trouble());
-        assert_eq!(instances(&lab), before, "a machine stood still for {STILL_FOR:?}, round {round}");
+        eventually("the cluster converges again", seconds(60), || lab.trouble());
+        assert_eq!(instances(&lab), before, "a host was frozen for {STILL_FOR:?}, round {round}");
     }
     figure(
-        &format!("machines stood still for {STILL_FOR:?}"),
-        "ten times, leaders among them, and nobody was replaced",
+        &format!("hosts frozen for {STILL_FOR:?}"),
+        "ten times, including leaders; no instance replaced",
     );
-    // The agent beside a leader that falls silent is waited for least of all.
+    // The agent on the same host as an unresponsive leader gets the shortest timeout.
     for round in 0..3 {
         thread::sleep(WELL_FOR);
         let it = leader(&lab);
-        // Not the shell that starts it, whose words are the same.
+        // Anchor the pattern, so that it does not match the parent shell's command line.
         let signal = |name: &str| does(&format!("in {it} pkill -{name} -f ^[^[:space:]]*ekiden.server"));
         signal("STOP");
         thread::sleep(seconds(5));
         signal("CONT");
-        eventually("all is well again", seconds(60), || lab.trouble());
-        assert_ne!(leader(&lab), it, "it has not hung");
-        assert_eq!(instances(&lab), before, "a leader hung on a machine that was well, round {round}");
+        eventually("the cluster converges again", seconds(60), || lab.trouble());
+        assert_ne!(leader(&lab), it, "the leader has changed");
+        assert_eq!(instances(&lab), before, "the leader hung on a healthy host, round {round}");
     }
-    figure("a leader hung for 5s on a machine that was well", "three times, and nobody was replaced");
+    figure("leader hung for 5s on a healthy host", "three times; no instance replaced");
 }

@@ -1,6 +1,6 @@
-//! What the engines say became of their containers while things broke, whatever the cluster says.
+//! Records Docker's container events during faults, independently of the cluster.
 //!
-//! That all is as wanted in the end does not show that nothing was ended and replaced on the way.
+//! Convergence alone does not prove that no container was stopped and replaced along the way.
 
 use super::faults::Fault;
 use super::{Lab, N};
@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::UNIX_EPOCH;
 
-/// Listens to all engines for a round.
+/// Watches all Docker daemons for one round.
 pub(super) struct Witness {
     machines: Vec<Machine>,
     _logs: Scratch,
@@ -17,18 +17,18 @@ pub(super) struct Witness {
 
 struct Machine {
     n: u64,
-    /// The apps of the instances that ran when the round began.
+    /// The app of each instance that was running when the round started.
     ran: BTreeMap<String, String>,
-    /// How often it had been given up until then.
+    /// How often the node had been marked lost before the round.
     n_lost: usize,
-    /// Writes a line for each container that starts or dies, as long as its engine lives.
+    /// A `docker events` process that logs container starts and exits while the daemon runs.
     events: Process,
 }
 
 impl Witness {
     pub(super) fn call(lab: &Lab) -> Self {
         let logs = Scratch::new();
-        let since = UNIX_EPOCH.elapsed().expect("it is later").as_secs_f64();
+        let since = UNIX_EPOCH.elapsed().expect("the clock is after the epoch").as_secs_f64();
         let machine = |n| {
             let args = format!(
                 "--host unix://{}/docker.sock events --since {since:.3} --filter event=start --filter event=die",
@@ -36,32 +36,32 @@ impl Witness {
             );
             let format = ["--format", r#"{{.Action}}={{index .Actor.Attributes "ekiden.instance"}}"#];
             let (args, log) = (args.split(' ').chain(format).collect::<Vec<_>>(), logs.path(&n.to_string()));
-            let events = Process::start("a witness", Path::new("docker"), &args, &log);
+            let events = Process::start("docker events", Path::new("docker"), &args, &log);
             Machine { n, ran: lab.containers(n), n_lost: n_lost(lab, n), events }
         };
         Self { machines: (1..=N).map(machine).collect(), _logs: logs }
     }
 
-    /// No instance was on two machines, and those of apps that nobody changes ran through the round, unless a fault hit
-    /// them or their node was given up. Returns how many had to.
+    /// Checks that no instance ran on two hosts, and that instances of unchanged apps survived unless a fault hit them
+    /// or their node was marked lost. Returns the number of survivors checked.
     pub(super) fn judge(mut self, lab: &Lab, faults: &[Fault], quiet: &[String]) -> Result<usize, String> {
         let (mut homes, mut n_spared) = (BTreeMap::new(), 0);
         for machine in &mut self.machines {
             let n = machine.n;
             for instance in machine.ran.keys().cloned().chain(machine.did("start")) {
                 if let Some(other) = homes.insert(instance.clone(), n).filter(|it| *it != n) {
-                    return Err(format!("{instance} ran on machines {other} and {n}"));
+                    return Err(format!("{instance} ran on hosts {other} and {n}"));
                 }
             }
             if faults.iter().any(|it| it.hurts_containers_of(n)) || n_lost(lab, n) > machine.n_lost {
                 continue;
             }
-            // One that has stopped listening would have seen nothing.
+            // A watcher that has exited would have missed events.
             machine.events.check();
             let died = machine.did("die");
             for (instance, app) in machine.ran.iter().filter(|it| quiet.contains(it.1)) {
                 if died.contains(instance) {
-                    return Err(format!("{instance} of {app} died on machine {n}, which was not given up"));
+                    return Err(format!("{instance} of {app} exited on host {n}, which was not marked lost"));
                 }
                 n_spared += 1;
             }
@@ -77,9 +77,9 @@ impl Machine {
     }
 }
 
-/// How often leaders have said that they give a machine up.
+/// Counts how often the server logs report this host as lost.
 fn n_lost(lab: &Lab, machine: u64) -> usize {
-    let log = |n| std::fs::read_to_string(format!("{}/server.log", lab.own(n))).expect("a member's log");
+    let log = |n| std::fs::read_to_string(format!("{}/server.log", lab.own(n))).expect("read server log");
     let name = format!("machine-{machine}");
     (1..=N).map(|n| log(n).lines().filter(|it| it.contains("node lost") && it.contains(&name)).count()).sum()
 }

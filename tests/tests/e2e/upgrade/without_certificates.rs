@@ -57,7 +57,7 @@ fn configure(scratch: &Scratch) -> [Cluster; 3] {
     let links = links.map(|it| format!("127.0.0.1:{it}"));
     let mut members = String::new();
     for (id, (api, link)) in (1..).zip(apis.iter().zip(&links)) {
-        write!(members, "[[members]]\nid = {id}\nlink = '{link}'\nhttp = '{api}'\n").expect("a String grows");
+        write!(members, "[[members]]\nid = {id}\nlink = '{link}'\nhttp = '{api}'\n").expect("writing to a String cannot fail");
     }
     let write = |name: &str, settings: String| {
         scratch.write(&format!("{name}.toml"), format!("data_dir = '{}'\n{settings}", scratch.path(name).display()));
@@ -113,7 +113,7 @@ fn servers_and_agents_enroll_while_containers_keep_running() {
         hosts.upgrade(name);
     }
 
-    // One instance on each node shows that both agents take orders.
+    // One instance on each node shows that both agents accept assignments.
     let mut later = web("/later", 2);
     later["constraints"] = serde_json::json!([["hostname", "UNIQUE"]]);
     servers[2].deploy(&later);
