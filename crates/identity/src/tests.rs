@@ -1,4 +1,4 @@
-//! Who is taken for whom, over real connections; and what invitations are good for.
+//! Peer authentication over real connections, join tokens and CA rotation.
 
 use super::*;
 use crate::registry::{Answer, Application, Claim, Joiner, answer};
@@ -17,7 +17,7 @@ fn identity(authority: &Authority, role: Role, now: SystemTime) -> Identity {
     Identity::new(authority.papers(&subject(role), now).unwrap()).unwrap()
 }
 
-/// What each side sees of the other, or why it does not: who dials, and who is dialled as member 2.
+/// Connects `dials` to `answers`, expecting server 2. Returns each side's result.
 async fn meet(dials: &Identity, answers: &Identity) -> (Result<(), String>, Result<Option<Subject>, String>) {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
@@ -37,7 +37,7 @@ async fn meet(dials: &Identity, answers: &Identity) -> (Result<(), String>, Resu
 }
 
 #[tokio::test]
-async fn a_good_certificate_of_the_same_cluster_is_taken_for_who_it_is() {
+async fn accepts_valid_certificate_of_same_cluster() {
     let (authority, now) = (Authority::found("test", SystemTime::now()).unwrap(), SystemTime::now());
     let two = identity(&authority, Role::Member(2), now);
     for role in [Role::Member(1), Role::Agent(0x1f)] {
@@ -47,7 +47,7 @@ async fn a_good_certificate_of_the_same_cluster_is_taken_for_who_it_is() {
 }
 
 #[test]
-fn who_answers_by_https_is_nobody_on_the_link() {
+fn https_certificate_is_not_valid_for_rpc() {
     let authority = Authority::found("test", SystemTime::now()).unwrap();
     let hosts = ["a.example", "10.0.0.1", "::1"].map(str::to_owned);
     let (certificates, key) = authority.certify_server(&hosts, SystemTime::now()).unwrap();
@@ -56,7 +56,7 @@ fn who_answers_by_https_is_nobody_on_the_link() {
 }
 
 #[tokio::test]
-async fn whose_certificate_is_not_good_is_told_why_on_both_sides() {
+async fn invalid_certificate_is_explained_on_both_sides() {
     let now = SystemTime::now();
     let authority = Authority::found("test", now).unwrap();
     let foreign = Authority::found("test", now).unwrap();
@@ -68,15 +68,15 @@ async fn whose_certificate_is_not_good_is_told_why_on_both_sides() {
         assert!(dialled.contains(expect[0]), "{dialled}, not {expect:?}");
         assert!(answered.contains(expect[1]), "{answered}, not {expect:?}");
     };
-    // The other member meant, or no member at all.
-    check(good(one), good(Role::Member(3)), ["member 3 answers where member 2 was meant", ""]).await;
-    check(good(one), good(Role::Agent(2)), ["agent 0000000000000002 answers where member 2 was meant", ""]).await;
+    // The wrong server, or an agent.
+    check(good(one), good(Role::Member(3)), ["connected to member 3, but expected member 2", ""]).await;
+    check(good(one), good(Role::Agent(2)), ["connected to agent 0000000000000002, but expected member 2", ""]).await;
 
-    let another = "authority of another cluster";
+    let another = "another cluster's CA";
     check(identity(&foreign, one, now), good(two), [another, ""]).await;
     check(good(one), identity(&foreign, two, now), [another, ""]).await;
     let mut guest = foreign.papers(&subject(one), now).unwrap().to_pem().to_owned();
-    // It believes this cluster's authority, and is of the other one.
+    // It trusts this cluster's CA, but its certificate is from the other one.
     guest.push_str(authority.certificate());
     check(Identity::new(Papers::from_pem(&guest).unwrap()).unwrap(), good(two), [another, another]).await;
 
@@ -84,20 +84,20 @@ async fn whose_certificate_is_not_good_is_told_why_on_both_sides() {
     check(
         identity(&authority, one, old),
         good(two),
-        ["our certificate is not good now; it is good from", "good until"],
+        ["our certificate is expired or not yet valid; it is valid from", "expired at"],
     )
     .await;
-    check(good(one), identity(&authority, two, old), ["its certificate was good until", "not good now"]).await;
+    check(good(one), identity(&authority, two, old), ["its certificate expired at", "expired or not yet valid"]).await;
     let clocks = "one of the two clocks is wrong";
-    check(identity(&authority, one, early), good(two), ["our certificate is not good now", clocks]).await;
-    check(good(one), identity(&authority, two, early), [clocks, "not good now"]).await;
+    check(identity(&authority, one, early), good(two), ["our certificate is expired or not yet valid", clocks]).await;
+    check(good(one), identity(&authority, two, early), [clocks, "expired or not yet valid"]).await;
 }
 
 #[tokio::test]
-async fn who_knows_the_earlier_authority_alone_believes_what_the_next_one_makes_until_that_stands_alone() {
+async fn old_ca_peers_accept_new_certificates_until_overlap_ends() {
     let now = SystemTime::now();
     let old = Authority::found("test", now).unwrap();
-    // As it was kept before there could be several.
+    // Use the file format from before rotation existed.
     let mut next = Authority::from_pem(old.to_pem().split_once('\n').unwrap().1).unwrap();
     next.rotate("test", now, LIFETIME).unwrap();
     assert_eq!(next.fingerprints()[0], old.fingerprint());
@@ -112,12 +112,12 @@ async fn who_knows_the_earlier_authority_alone_believes_what_the_next_one_makes_
     assert_eq!(next.fingerprints(), [next.fingerprint()]);
     for (dials, answers) in [(&old, &next), (&next, &old)] {
         let (dialled, _) = meet(&identity(dials, one, now), &identity(answers, two, now)).await;
-        assert!(dialled.as_ref().is_err_and(|it| it.contains("one that was replaced")), "{dialled:?}");
+        assert!(dialled.as_ref().is_err_and(|it| it.contains("a CA that was rotated")), "{dialled:?}");
     }
 }
 
 #[tokio::test]
-async fn an_invitation_from_before_the_authority_was_replaced_is_good() {
+async fn join_token_survives_ca_rotation() {
     let now = SystemTime::now();
     let (dir, member) = member(now);
     let invitation = made(dir.path(), Invited::Agent(None), now);
@@ -133,7 +133,7 @@ async fn an_invitation_from_before_the_authority_was_replaced_is_good() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_thread_writes_arrives_whole_also_what_the_socket_did_not_take() {
+async fn blocking_write_delivers_buffered_data() {
     let (authority, now) = (Authority::found("test", SystemTime::now()).unwrap(), SystemTime::now());
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -153,7 +153,7 @@ async fn what_a_thread_writes_arrives_whole_also_what_the_socket_did_not_take() 
     let stream = identity(&authority, Role::Member(2), now).accept(listener.accept().await.unwrap().0).await.unwrap();
     let mut incoming = Incoming::new(stream).unwrap();
     let mut received = vec![0; sent.len()];
-    // The writer is full before anybody reads.
+    // Let the socket fill before reading.
     std::thread::sleep(Duration::from_millis(50));
     incoming.read_exact(&mut received).unwrap();
     assert!(received == sent);
@@ -161,7 +161,7 @@ async fn what_a_thread_writes_arrives_whole_also_what_the_socket_did_not_take() 
 }
 
 #[test]
-fn whatever_a_request_asks_for_the_certificate_is_for_who_was_invited() {
+fn certificate_ignores_requested_names_and_ca_flag() {
     let now = SystemTime::now();
     let authority = Authority::found("test", now).unwrap();
     let key = rcgen::KeyPair::generate().unwrap();
@@ -173,7 +173,7 @@ fn whatever_a_request_asks_for_the_certificate_is_for_who_was_invited() {
     let papers = Papers::from_pem(&(key.serialize_pem() + &certificate + authority.certificate())).unwrap();
     assert_eq!(papers.subject(), &subject(Role::Agent(7)));
     let chain = papers.chain();
-    assert!(!x509_parser::parse_x509_certificate(&chain[0]).unwrap().1.is_ca(), "it makes no certificates");
+    assert!(!x509_parser::parse_x509_certificate(&chain[0]).unwrap().1.is_ca(), "it is not a CA");
     assert!(!certificate.contains("admin"));
     assert!(papers.valid().has(now) && papers.valid().has(now + LIFETIME - DAY));
     assert!(!papers.valid().has(now + LIFETIME + DAY) && !papers.valid().has(now - DAY));
@@ -182,7 +182,7 @@ fn whatever_a_request_asks_for_the_certificate_is_for_who_was_invited() {
     assert!(authority.certify("-----BEGIN", &subject(Role::Agent(7)), now).is_err());
 }
 
-/// A member's data directory.
+/// Returns a server's data directory and identity.
 fn member(now: SystemTime) -> (tempfile::TempDir, Identity) {
     let dir = tempfile::tempdir().unwrap();
     let authority = Authority::found("test", now).unwrap();
@@ -196,14 +196,14 @@ fn made(dir: &Path, invited: Invited, now: SystemTime) -> String {
     invite(dir, invited, now, INVITED_FOR).unwrap().unwrap()
 }
 
-/// Comes with an invitation.
+/// Requests a certificate with a join token.
 fn come(member: &Identity, invitation: &str, joiner: Joiner, now: SystemTime) -> Answer {
     let claim = Claim::Invited { invitation: invitation.to_owned(), joiner };
     answer(member, None, &Application { claim, request: Request::new().unwrap().to_pem().to_owned() }, now, admit)
 }
 
-/// As a cluster whose next member is the ninth, and whose log has 70 entries.
-#[expect(clippy::unnecessary_wraps, reason = "as a member answers that refuses some")]
+/// Admits as a cluster whose next server ID is 9 and whose log index is 70.
+#[expect(clippy::unnecessary_wraps, reason = "matches the signature of the admission callback")]
 fn admit(invited: Invited) -> Result<u64, String> {
     Ok(match invited {
         Invited::Member(id) => id.unwrap_or(9),
@@ -216,30 +216,30 @@ fn granted(answer: Answer) -> Role {
 }
 
 #[test]
-fn an_invitation_is_good_once_and_for_who_is_invited() {
+fn join_token_is_single_use_and_role_specific() {
     let now = SystemTime::now();
     let (dir, member) = member(now);
     let dir = dir.path();
     let three = made(dir, Invited::Member(Some(3)), now);
     let refused = |invitation: &str, joiner, now| come(&member, invitation, joiner, now).unwrap_err();
-    assert!(refused(&three, Joiner::Agent(None), now).ends_with("for a member: type `ekiden server join`"));
-    assert!(refused(&three, Joiner::Member, now + 2 * INVITED_FOR).contains("was good until"));
+    assert!(refused(&three, Joiner::Agent(None), now).ends_with("for a server: run `ekiden server join`"));
+    assert!(refused(&three, Joiner::Member, now + 2 * INVITED_FOR).contains("expired at"));
     let (rest, last) = three.split_at(three.len() - 1);
     let other = format!("{rest}{}", if last == "0" { "1" } else { "0" });
-    assert!(refused(&other, Joiner::Member, now).contains("has not made"), "another secret");
+    assert!(refused(&other, Joiner::Member, now).contains("did not create"), "wrong secret");
     let foreign = format!("{}{}", "0".repeat(32), &three[32..]);
-    assert!(refused(&foreign, Joiner::Member, now).contains("for another cluster"));
+    assert!(refused(&foreign, Joiner::Member, now).contains("for a different cluster"));
     for broken in
         ["", "a.b.c", rest, &three.replace('.', "/"), &format!("{}.../../../x.{}", &three[..32], &three[50..])]
     {
-        assert!(refused(broken, Joiner::Member, now).contains("no invitation"), "{broken}");
+        assert!(refused(broken, Joiner::Member, now).contains("malformed join token"), "{broken}");
     }
 
     let grant = come(&member, &format!(" {three}\n"), Joiner::Member, now).unwrap();
-    assert!(grant.authority.as_ref().is_some_and(|it| it.contains("PRIVATE KEY")), "it can invite as well");
+    assert!(grant.authority.as_ref().is_some_and(|it| it.contains("PRIVATE KEY")), "a server receives the CA key");
     assert_eq!(granted(Ok(grant)), Role::Member(3));
-    assert!(refused(&three, Joiner::Member, now).contains("was used already"));
-    assert!(refused(&other, Joiner::Member, now).contains("has not made"), "who only knows the id learns nothing");
+    assert!(refused(&three, Joiner::Member, now).contains("was already used"));
+    assert!(refused(&other, Joiner::Member, now).contains("did not create"), "the ID alone reveals nothing");
 
     for file in walk(dir) {
         let mode = std::os::unix::fs::PermissionsExt::mode(&std::fs::metadata(&file).unwrap().permissions());
@@ -254,27 +254,27 @@ fn walk(dir: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
-fn an_agent_gets_a_number_of_its_own_unless_its_node_is_named() {
+fn agent_gets_new_node_id_unless_token_names_one() {
     let now = SystemTime::now();
     let (dir, member) = member(now);
     let new = |joiner| come(&member, &made(dir.path(), Invited::Agent(None), now), joiner, now);
     let (first, second) = (granted(new(Joiner::Agent(None))), granted(new(Joiner::Agent(None))));
     assert!(matches!((first, second), (Role::Agent(a), Role::Agent(b)) if a != b));
-    assert!(new(Joiner::Agent(Some(7))).unwrap_err().contains("`agent --node-id 0000000000000007`"));
+    assert!(new(Joiner::Agent(Some(7))).unwrap_err().contains("join-token agent --node-id 0000000000000007`"));
     assert_eq!(new(Joiner::Agent(None)).unwrap().subject().unwrap().since, 0);
     let seven = |joiner| come(&member, &made(dir.path(), Invited::Agent(Some(7)), now), joiner, now);
     let anew = seven(Joiner::Agent(Some(7))).unwrap().subject().unwrap();
-    assert_eq!((anew.role, anew.since), (Role::Agent(7), 70), "what it had before can be told from this");
+    assert_eq!((anew.role, anew.since), (Role::Agent(7), 70), "it is distinguishable from earlier certificates");
     assert_eq!(granted(seven(Joiner::Agent(Some(7)))), Role::Agent(7));
     assert_eq!(granted(seven(Joiner::Agent(None))), Role::Agent(7), "its directory was lost");
-    assert!(seven(Joiner::Agent(Some(8))).unwrap_err().contains("invitation is for node 0000000000000007"));
+    assert!(seven(Joiner::Agent(Some(8))).unwrap_err().contains("join token is for node 0000000000000007"));
     let grant = new(Joiner::Agent(None)).unwrap();
-    assert_eq!(grant.authority, None, "an agent makes no certificates");
-    assert_eq!(new(Joiner::Member).unwrap_err(), "the invitation is for an agent: type `ekiden agent join`");
+    assert_eq!(grant.authority, None, "an agent does not receive the CA key");
+    assert_eq!(new(Joiner::Member).unwrap_err(), "the join token is for an agent: run `ekiden agent join`");
 }
 
 #[test]
-fn of_many_who_come_with_one_invitation_one_is_taken() {
+fn concurrent_joins_use_a_token_once() {
     let now = SystemTime::now();
     let (dir, member) = member(now);
     let invitation = made(dir.path(), Invited::Agent(None), now);
@@ -287,7 +287,7 @@ fn of_many_who_come_with_one_invitation_one_is_taken() {
 }
 
 #[test]
-fn who_has_a_certificate_gets_the_next_one_for_the_same() {
+fn renewal_keeps_the_subject() {
     let now = SystemTime::now();
     let (dir, member) = member(now);
     let request = Request::new().unwrap();
@@ -303,15 +303,15 @@ fn who_has_a_certificate_gets_the_next_one_for_the_same() {
     assert!(answer(&member, Some(&stranger), &renewal, now, admit).is_err());
 
     rotation::follow(&member, None, now).unwrap();
-    assert!(!member.valid().has(now + LIFETIME + DAY), "it is not time yet");
+    assert!(!member.valid().has(now + LIFETIME + DAY), "renewal is not due yet");
     rotation::follow(&member, None, later + DAY).unwrap();
     assert!(member.valid().has(now + LIFETIME + DAY));
     assert_eq!(Identity::load(dir.path()).unwrap().unwrap().valid(), member.valid());
-    assert!(member.renew(papers).is_err(), "they are somebody else's");
+    assert!(member.renew(papers).is_err(), "they are for a different subject");
 }
 
 #[test]
-fn members_alone_are_given_the_keys_of_secrets() {
+fn only_servers_receive_secret_keys() {
     let now = SystemTime::now();
     let (dir, member) = member(now);
     let keys = Keyring::found(now).unwrap();
@@ -324,11 +324,11 @@ fn members_alone_are_given_the_keys_of_secrets() {
     assert_eq!(ask(Some(subject(Role::Member(2)))).unwrap().keys, text);
     let stranger = Subject { cluster: "other".to_owned(), role: Role::Member(2), since: 0 };
     for shown in [None, Some(subject(Role::Agent(7))), Some(stranger)] {
-        assert_eq!(ask(shown).unwrap_err(), "the keys are for members");
+        assert_eq!(ask(shown).unwrap_err(), "only servers may request the keys");
     }
 }
 
-/// Members that ask each other for their keys.
+/// Servers that exchange their CA keys.
 struct Members(Vec<(tempfile::TempDir, Identity)>);
 
 impl Members {
@@ -344,7 +344,7 @@ impl Members {
         (dir, identity)
     }
 
-    /// Each of them looks once and asks all others, but those that are away.
+    /// Runs one rotation step on each server except those in `away`.
     fn look(&self, away: &[usize], now: SystemTime) {
         let keys = |n: usize| Authority::load(self.0[n].0.path()).unwrap().unwrap().to_pem();
         for (n, (_, member)) in self.0.iter().enumerate().filter(|it| !away.contains(&it.0)) {
@@ -361,7 +361,7 @@ impl Members {
 }
 
 #[test]
-fn members_replace_their_authority_in_step_and_wait_for_one_that_is_away() {
+fn rotation_waits_for_unavailable_server() {
     let now = SystemTime::now();
     let members = Members::of_one_cluster(3, now);
     let first = members.0[0].1.believes()[0].clone();
@@ -373,7 +373,7 @@ fn members_replace_their_authority_in_step_and_wait_for_one_that_is_away() {
     assert!(!rotation::is_wanted(members.0[1].0.path()).unwrap());
     assert_eq!(rotation::lacking(members.0[0].0.path()).unwrap(), [3]);
 
-    // Its time is over, and who is away knows no other.
+    // The overlap has ended, but the unavailable server has only the old key.
     let later = now + LIFETIME + DAY;
     members.look(&[2], later);
     assert_eq!(members.0[0].1.believes(), both);
@@ -381,11 +381,11 @@ fn members_replace_their_authority_in_step_and_wait_for_one_that_is_away() {
     members.look(&[], later);
     assert_eq!(members.believe(), vec![vec![both[1].clone()]; 3]);
     assert_eq!(rotation::lacking(members.0[0].0.path()).unwrap(), Vec::<u64>::new());
-    assert!(members.0.iter().all(|it| it.1.valid().has(later + DAY)), "and all have certificates of it");
+    assert!(members.0.iter().all(|it| it.1.valid().has(later + DAY)), "all have certificates from the new CA");
 }
 
 #[test]
-fn an_authority_that_is_replaced_by_two_members_at_once_has_one_successor() {
+fn concurrent_rotations_converge_on_one_ca() {
     let now = SystemTime::now();
     let members = Members::of_one_cluster(3, now);
     for n in [0, 1] {
@@ -402,7 +402,7 @@ fn an_authority_that_is_replaced_by_two_members_at_once_has_one_successor() {
 }
 
 #[test]
-fn a_key_that_was_stolen_is_given_up_sooner_also_while_it_is_being_replaced() {
+fn shorter_overlap_retires_keys_sooner_during_rotation() {
     let now = SystemTime::now();
     let members = Members::of_one_cluster(2, now);
     for overlap in [LIFETIME, DAY] {
@@ -416,11 +416,11 @@ fn a_key_that_was_stolen_is_given_up_sooner_also_while_it_is_being_replaced() {
 }
 
 #[test]
-fn a_directory_without_papers_has_none_and_damaged_ones_are_named() {
+fn missing_credentials_are_none_and_damaged_ones_are_errors() {
     let dir = tempfile::tempdir().unwrap();
     assert!(Identity::load(dir.path()).unwrap().is_none());
     assert!(invite(dir.path(), Invited::Agent(None), SystemTime::now(), INVITED_FOR).unwrap().is_none());
     std::fs::create_dir(dir.path().join(FOLDER)).unwrap();
     std::fs::write(dir.path().join(FOLDER).join("papers.pem"), "x").unwrap();
-    assert_eq!(Identity::load(dir.path()).unwrap_err().to_string(), "a key with its certificates cannot be read");
+    assert_eq!(Identity::load(dir.path()).unwrap_err().to_string(), "cannot read the TLS key and certificates");
 }

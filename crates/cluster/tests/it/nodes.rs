@@ -1,4 +1,4 @@
-//! Who a node is, and what nobody speaks of.
+//! Node identity and orphaned containers.
 
 use crate::support::*;
 use cluster::OrphanReason::{Forgotten, NodeGone, NodeLost};
@@ -10,7 +10,7 @@ fn name(text: &str) -> NodeId {
     NodeId::new(text)
 }
 
-/// The node of this agent, under another name.
+/// Returns the description of node `before`, renamed to `now`.
 fn called(before: &str, now: &str) -> NodeDescription {
     NodeDescription { id: name(now), ..node(before, &[("rack", "a")]) }
 }
@@ -29,7 +29,7 @@ fn orphans(cluster: &Cluster, on: &str) -> Vec<(InstanceId, OrphanReason, bool)>
 }
 
 #[test]
-fn a_renamed_node_is_the_same_node_with_all_that_is_on_it() {
+fn renamed_node_keeps_its_instances_and_volumes() {
     let mut cluster = Cluster::with_nodes(1);
     let volume = PersistentVolume { container_path: "data".to_owned(), size_mib: 100, mode: VolumeMode::Rw };
     let mut db = app("/db", 1);
@@ -55,10 +55,10 @@ fn a_renamed_node_is_the_same_node_with_all_that_is_on_it() {
         assert!(cluster.state.instances().all(|it| it.node == name(to)));
         assert!(cluster.state.reservations().all(|it| it.node == name(to)));
         let now: Vec<_> = cluster.state.instances().map(|it| (it.id, it.ports.clone(), it.reservation)).collect();
-        assert_eq!(now, ports, "nothing was ended, nothing was launched");
+        assert_eq!(now, ports, "nothing was stopped or launched");
         assert_eq!(after.field("hostname"), Some(to));
     }
-    // It goes on as before: what is known by its new name only.
+    // It keeps working under its new name.
     cluster.put(app("/web", 3)).unwrap();
     cluster.settle();
     assert_eq!(cluster.picture("/web"), "3 new healthy");
@@ -67,13 +67,13 @@ fn a_renamed_node_is_the_same_node_with_all_that_is_on_it() {
 }
 
 #[test]
-fn the_agent_of_a_forgotten_node_is_known_to_have_gone() {
+fn removing_a_node_revokes_its_agent() {
     for level in [1, cluster::state::level::LEVEL] {
         let mut cluster = Cluster::with_nodes(2);
         let _ = cluster.ask(Command::Raise { level });
         let agent = node("n1", &[]).agent;
         cluster.ask(Command::Lose { node: name("n1") }).unwrap();
-        assert!(!cluster.state.is_revoked(agent, 0), "it may come back");
+        assert!(!cluster.state.is_revoked(agent, 0), "a lost node may return");
         let entry = cluster.ask(Command::RemoveNode { node: name("n1") }).unwrap().index;
         let is_revoked = [0, entry - 1, entry].map(|since| cluster.state.is_revoked(agent, since));
         assert_eq!(is_revoked, if level == 1 { [false; 3] } else { [true, true, false] }, "level {level}");
@@ -83,7 +83,7 @@ fn the_agent_of_a_forgotten_node_is_known_to_have_gone() {
 }
 
 #[test]
-fn a_name_is_the_node_s_that_has_it_and_a_new_directory_is_a_new_node() {
+fn node_name_is_exclusive_and_new_agent_id_is_a_new_node() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
@@ -91,15 +91,15 @@ fn a_name_is_the_node_s_that_has_it_and_a_new_directory_is_a_new_node() {
     let rebuilt = NodeDescription { agent: 4_711, ..node("n1", &[("rack", "a")]) };
     let taken = Rejected::NameTaken { node: name("n1") };
     assert_eq!(cluster.ask(Command::Register { node: rebuilt.clone() }), Err(taken.clone()));
-    assert_eq!(cluster.ask(Command::Register { node: called("n2", "n1") }), Err(taken.clone()), "nor by a known one");
+    assert_eq!(cluster.ask(Command::Register { node: called("n2", "n1") }), Err(taken.clone()), "a known node cannot take it either");
     cluster.ask(Command::Lose { node: name("n1") }).unwrap();
     cluster.ask(Command::Register { node: rebuilt }).unwrap();
     let new = cluster.state.node(&name("n1")).unwrap();
     assert_eq!((new.description.agent, new.is_lost()), (4_711, false));
     let lost = cluster.state.nodes().find(|it| it.is_lost()).expect("the lost one is kept");
     assert!(lost.id().as_str().starts_with("n1."), "{}", lost.id());
-    assert!(cluster.state.instances_on(lost).count() >= n_before, "with what was on it");
-    // Its agent is told that its name is gone, and comes back under another.
+    assert!(cluster.state.instances_on(lost).count() >= n_before, "it keeps its instances");
+    // The old agent is rejected under its former name, and returns under a new one.
     let old = node("n1", &[("rack", "a")]);
     assert_eq!(cluster.ask(Command::Register { node: old.clone() }), Err(taken));
     cluster.ask(Command::Register { node: NodeDescription { id: name("n3"), ..old.clone() } }).unwrap();
@@ -110,7 +110,7 @@ fn a_name_is_the_node_s_that_has_it_and_a_new_directory_is_a_new_node() {
 }
 
 #[test]
-fn what_no_assignment_covers_is_an_orphan_with_its_reason() {
+fn unassigned_container_is_an_orphan_with_a_reason() {
     let mut cluster = Cluster::with_nodes(3);
     cluster.put(app("/web", 3)).unwrap();
     cluster.settle();
@@ -131,23 +131,23 @@ fn what_no_assignment_covers_is_an_orphan_with_its_reason() {
     let expect = [(1, Forgotten), (3, NodeGone), (4, Forgotten), (5, NodeGone)];
     let expect: Vec<_> = expect.iter().map(|(n, reason)| (nobody(*n), *reason, false)).collect();
     assert_eq!(orphans(&cluster, "n1"), expect);
-    assert_eq!(find(&mut cluster, "n1", &all), Err(Rejected::Nothing), "the same again is no news");
+    assert_eq!(find(&mut cluster, "n1", &all), Err(Rejected::Nothing), "an identical report changes nothing");
     let since = cluster.state.node(&name("n1")).unwrap().orphans[&nobody(1)].since;
 
-    // What another node of the same engine made is told by that one, unless it is lost or forgotten.
+    // Another node on the same Docker daemon reports its own containers, unless it is lost or removed.
     cluster.ask(Command::Lose { node: name("n2") }).unwrap();
     find(&mut cluster, "n1", &all).unwrap();
     assert!(orphans(&cluster, "n1").contains(&(nobody(2), NodeLost, false)));
     cluster.ask(Command::RemoveNode { node: name("n2") }).unwrap();
     find(&mut cluster, "n1", &all).unwrap();
     assert!(orphans(&cluster, "n1").contains(&(nobody(2), NodeGone, false)));
-    assert_eq!(cluster.state.node(&name("n1")).unwrap().orphans[&nobody(1)].since, since, "it was found then");
+    assert_eq!(cluster.state.node(&name("n1")).unwrap().orphans[&nobody(1)].since, since, "the discovery time is kept");
     find(&mut cluster, "n1", &[]).unwrap();
     assert_eq!(orphans(&cluster, "n1"), []);
 }
 
 #[test]
-fn an_orphan_is_ended_by_one_command_and_never_without() {
+fn orphan_is_stopped_only_on_request() {
     let mut cluster = Cluster::with_nodes(2);
     let nobody = |n: u32| InstanceId::derive(ClusterId(1), 900, n);
     let agent = Some(node("n1", &[]).agent);
@@ -160,10 +160,10 @@ fn an_orphan_is_ended_by_one_command_and_never_without() {
     assert_eq!(orders(&cluster), []);
     let unknown = Command::RemoveOrphans { instances: vec![nobody(1), nobody(3)] };
     assert_eq!(cluster.ask(unknown), Err(Rejected::NoOrphan { instance: nobody(3) }));
-    assert_eq!(orders(&cluster), [], "all or none");
+    assert_eq!(orders(&cluster), [], "the request is atomic");
     cluster.ask(Command::RemoveOrphans { instances: vec![nobody(1)] }).unwrap();
     assert_eq!(orders(&cluster), [(nobody(1), true, false)]);
-    // It is looked for again before it is gone: the order stands.
+    // A new report before its removal keeps the stop request.
     find(&mut cluster, "n1", &[Stranger { running: false, ..all[0].clone() }, all[1].clone()]).unwrap();
     assert_eq!(orders(&cluster), [(nobody(1), true, false)]);
     let removed = vec![Observation {
@@ -174,14 +174,14 @@ fn an_orphan_is_ended_by_one_command_and_never_without() {
         evidence: None,
     }];
     let report = |node: &str| Command::Report { node: name(node), observations: removed.clone(), destroyed: vec![] };
-    assert_eq!(cluster.ask(report("n2")), Err(Rejected::Nothing), "only its own agent can say so");
+    assert_eq!(cluster.ask(report("n2")), Err(Rejected::Nothing), "only its own agent can confirm the removal");
     let applied = cluster.ask(report("n1")).unwrap();
     assert_eq!(applied.events, [Event::OrphansChanged { node: name("n1") }]);
     assert_eq!(orphans(&cluster, "n1").iter().map(|it| it.0).collect::<Vec<_>>(), [nobody(2)]);
 }
 
 #[test]
-fn what_a_container_says_of_itself_is_bounded() {
+fn limits_orphan_count_and_label_text() {
     let mut cluster = Cluster::with_nodes(1);
     let text = "é\u{1b}[2J".repeat(1_000);
     let many: Vec<Stranger> = (0..2_000)
@@ -199,7 +199,7 @@ fn what_a_container_says_of_itself_is_bounded() {
 }
 
 #[test]
-fn what_a_lost_node_left_in_consul_is_nobodys_when_its_instances_are_given_up() {
+fn lost_node_registrations_go_stale_once_instances_are_replaced() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(constrained(app("/fixed", 1), &[("hostname", Operator::Like, Some("n1"))])).unwrap();
     cluster.put(app("/web", 2)).unwrap();
@@ -221,29 +221,29 @@ fn what_a_lost_node_left_in_consul_is_nobodys_when_its_instances_are_given_up() 
     let is_left = cluster::liveness::estate::is_left_behind;
     assert!(!is_left(&cluster.state, &lost), "its agent can delete it");
     cluster.ask(Command::Lose { node: name("n1") }).unwrap();
-    assert!(!cluster::liveness::estate::is_made_up_for(&cluster.state, &lost), "one of two serves");
+    assert!(!cluster::liveness::estate::is_made_up_for(&cluster.state, &lost), "only one of two is healthy");
     let left = cluster::liveness::estate::left_behind;
     let before = left(&cluster.state);
     cluster.settle();
     assert_eq!(left(&cluster.state), [(name("n1"), 1, 0)]);
-    assert_ne!(before, left(&cluster.state), "who keeps Consul right looks again");
+    assert_ne!(before, left(&cluster.state), "the change triggers another Consul cleanup");
     assert!(is_left(&cluster.state, &lost) && cluster::liveness::estate::is_made_up_for(&cluster.state, &lost));
-    assert!(!is_left(&cluster.state, &awaited), "nobody can take its place");
+    assert!(!is_left(&cluster.state, &awaited), "it cannot be replaced");
     assert!(!is_left(&cluster.state, &kept));
     cluster.ask(Command::RemoveNode { node: name("n1") }).unwrap();
-    assert!(is_left(&cluster.state, &lost), "also when the node is forgotten");
+    assert!(is_left(&cluster.state, &lost), "even after the node is removed");
     let of_others = [("ekiden-cluster".to_owned(), "0000000000ff".to_owned())];
-    assert!(!is_left(&cluster.state, &lost.into_iter().chain(of_others).collect()), "of another cluster");
+    assert!(!is_left(&cluster.state, &lost.into_iter().chain(of_others).collect()), "it belongs to another cluster");
 }
 
-/// A container of `n1` that the cluster has forgotten, with so much of a core and with port 80.
+/// Returns an orphan on `n1` that uses `cpu_milli` and port 80.
 fn heavy(cpu_milli: u64) -> Stranger {
     let resources = Resources { cpu_milli, ..Resources::default() };
     let footprint = Some(Footprint { resources, ports: vec![(80, Protocol::Tcp)] });
     Stranger { footprint, ..stranger(InstanceId::derive(ClusterId(1), 9_000, 0), "n1", None) }
 }
 
-/// An app of one instance, which takes a core and port 80.
+/// Returns an app with one instance that needs one core and port 80.
 fn at_port_80() -> AppSpec {
     let mut spec = app("/web", 1);
     spec.run.resources.cpu_milli = 1_000;
@@ -252,11 +252,11 @@ fn at_port_80() -> AppSpec {
 }
 
 fn why_it_waits(cluster: &Cluster) -> String {
-    explain::app(&cluster.state, cluster.app("/web"), Moment(cluster.now)).expect("it waits").nodes.remove(0).2
+    explain::app(&cluster.state, cluster.app("/web"), Moment(cluster.now)).expect("the app is waiting").nodes.remove(0).2
 }
 
 #[test]
-fn what_an_orphan_takes_is_given_to_nobody_as_long_as_it_runs() {
+fn running_orphan_keeps_its_resources() {
     let by_port = format!("host port 80 is held by orphan {} (ekiden orphan list)", heavy(0).instance);
     for (cpu_milli, why) in [
         (100, by_port.as_str()),
@@ -269,13 +269,13 @@ fn what_an_orphan_takes_is_given_to_nobody_as_long_as_it_runs() {
         assert_eq!(why_it_waits(&cluster), why);
 
         find(&mut cluster, "n1", &[Stranger { running: false, ..heavy(cpu_milli) }]).unwrap();
-        assert_eq!(cluster.wanted("/web").len(), 1, "who waited is launched at once");
+        assert_eq!(cluster.wanted("/web").len(), 1, "the waiting app launches immediately");
         assert_eq!(cluster.state.node(&name("n1")).unwrap().used, at_port_80().run.resources);
     }
 }
 
 #[test]
-fn a_port_that_was_given_away_before_its_orphan_was_found_is_not_given_again() {
+fn port_assigned_before_orphan_was_found_is_not_reassigned() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(at_port_80()).unwrap();
     let hasty = cluster.wanted("/web")[0];
@@ -286,13 +286,13 @@ fn a_port_that_was_given_away_before_its_orphan_was_found_is_not_given_again() {
 }
 
 #[test]
-fn an_orphan_that_is_told_to_end_has_its_port_until_it_is_removed() {
+fn stopping_orphan_holds_its_port_until_removed() {
     let mut cluster = Cluster::with_nodes(1);
     let instance = heavy(100).instance;
     find(&mut cluster, "n1", &[heavy(100)]).unwrap();
     cluster.put(at_port_80()).unwrap();
     cluster.ask(Command::RemoveOrphans { instances: vec![instance] }).unwrap();
-    assert_eq!(find(&mut cluster, "n1", &[]), Err(Rejected::Nothing), "to its agent it is no stranger any more");
+    assert_eq!(find(&mut cluster, "n1", &[]), Err(Rejected::Nothing), "its agent no longer lists it as an orphan");
     assert_eq!(cluster.wanted("/web"), []);
 
     let seen =
@@ -302,7 +302,7 @@ fn an_orphan_that_is_told_to_end_has_its_port_until_it_is_removed() {
 }
 
 #[test]
-fn orphans_that_end_count_among_those_that_are_remembered() {
+fn stopping_orphans_count_toward_the_limit() {
     let mut cluster = Cluster::with_nodes(1);
     let ending = heavy(100).instance;
     find(&mut cluster, "n1", &[heavy(100)]).unwrap();

@@ -91,7 +91,7 @@ fn release_command_runs_with_the_image_and_database_of_the_preview() {
 }
 
 #[test]
-fn release_command_is_refused_where_it_could_migrate_the_base() {
+fn rejects_release_command_that_could_migrate_the_base() {
     let db = || vec![stateful("db", "postgres:17")];
     let mut published = db();
     published[0].run.ports[0].host_port = WantedHostPort::Fixed(5432);
@@ -110,7 +110,7 @@ fn release_command_is_refused_where_it_could_migrate_the_base() {
 }
 
 #[test]
-fn preview_uses_the_secrets_of_its_base_only_for_callers_who_may() {
+fn preview_uses_base_secrets_only_for_authorized_callers() {
     let mut cluster = usual_shop();
     let mut user = |name: &str, role, scope: &str| {
         let sum = Sum(name.len() as u64, 0);

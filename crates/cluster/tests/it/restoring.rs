@@ -1,4 +1,4 @@
-//! A cluster that comes back from a backup: what agents make of it, and it of what they have.
+//! Restoring from a backup: how agents react, and how the cluster treats their containers.
 
 use crate::support::*;
 use agent_core::{Agent, Container, Done, Input, Listed, Listing, Maker, Output, Saved, Settings};
@@ -8,16 +8,16 @@ use cluster::*;
 use model::protocol::{Assignment, Seen};
 use std::collections::BTreeSet;
 
-/// When it is restored, by the calendar: a day after 2026 began.
+/// The wall-clock time of the restore: 2 January 2026.
 const NOW: Timestamp = Timestamp(1_767_312_000_000);
 
-/// An agent that does at once what it is told.
+/// An agent whose operations complete immediately.
 struct Node {
     agent: Agent,
     running: BTreeSet<InstanceId>,
-    /// What it was told to end or remove.
+    /// Instances that it stopped or removed.
     ended: BTreeSet<InstanceId>,
-    /// What others find.
+    /// Apps that are registered in Consul.
     found: BTreeSet<AppId>,
     strangers: Vec<Stranger>,
 }
@@ -85,7 +85,7 @@ impl Node {
         if self.running.contains(&instance) { Container::Running { ip: None, ipv6: None } } else { Container::Absent }
     }
 
-    /// A connection to the leader with this state.
+    /// Connects to a leader that has this state.
     fn meets(&mut self, state: &State) {
         self.give(Input::Restored { gaps: state.gaps().to_vec() });
         self.give(Input::Connected { cluster: state.cluster() });
@@ -99,7 +99,7 @@ impl Node {
     }
 }
 
-/// An app without health checks: it serves as soon as it runs.
+/// Returns an app without health checks.
 fn plain(name: &str, n: u32) -> AppSpec {
     let mut spec = app(name, n);
     spec.policy.health_checks.clear();
@@ -107,7 +107,7 @@ fn plain(name: &str, n: u32) -> AppSpec {
 }
 
 #[test]
-fn an_agent_obeys_the_restored_cluster_and_ends_nothing_that_it_does_not_know() {
+fn agent_follows_restored_cluster_and_keeps_unknown_containers() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(plain("/a", 1)).unwrap();
     cluster.put(plain("/b", 1)).unwrap();
@@ -116,7 +116,7 @@ fn an_agent_obeys_the_restored_cluster_and_ends_nothing_that_it_does_not_know() 
     cluster.settle();
     let backup = cluster.state.clone();
 
-    // Since then one app came, one has more instances, and one of these took the place of another.
+    // After the backup, one app is added, one is scaled up, and one instance is replaced.
     cluster.put(plain("/c", 1)).unwrap();
     cluster.put(plain("/b", 2)).unwrap();
     node.is_told(&cluster.state, false);
@@ -136,19 +136,19 @@ fn an_agent_obeys_the_restored_cluster_and_ends_nothing_that_it_does_not_know() 
     let member = Member { link: "n1:4800".to_owned(), http: "n1:8080".to_owned(), disk: 7 };
     let restored = backup.clone().restored(first_entry(NOW), member);
     node.meets(&restored);
-    assert_eq!(node.agent.generation(), restored.index(), "it obeys");
-    assert_eq!((&node.running, &node.ended), (&runs, &BTreeSet::new()), "and ends and starts nothing");
+    assert_eq!(node.agent.generation(), restored.index(), "it accepts the assignments");
+    assert_eq!((&node.running, &node.ended), (&runs, &BTreeSet::new()), "it stops and starts nothing");
     let told: BTreeSet<InstanceId> = node.strangers.iter().map(|it| it.instance).collect();
     assert_eq!(told, unsaved);
-    assert_eq!(node.found, BTreeSet::from(["/a", "/b", "/c"].map(id)), "all are found as before");
+    assert_eq!(node.found, BTreeSet::from(["/a", "/b", "/c"].map(id)), "all apps stay registered");
 
-    // The cluster goes on, and says of each why it is an orphan.
+    // The cluster records why each container is an orphan.
     let mut cluster = Cluster::going_on(restored);
     let strangers = std::mem::take(&mut node.strangers);
     cluster.ask(Command::FindStrangers { node: NodeId::new("n1"), strangers }).unwrap();
     let orphans = &cluster.state.node(&NodeId::new("n1")).unwrap().orphans;
     assert!(orphans.values().all(|it| it.reason == OrphanReason::Unsaved) && orphans.len() == 3, "{orphans:?}");
-    // What is not there any more is replaced, under a name that nobody had.
+    // A missing instance is replaced, with an ID that was never used.
     let end = End { kind: EndKind::Vanished, exit_code: None, message: String::new() };
     cluster.see(first, Seen::Ended(end));
     cluster.wait(60_000);
@@ -158,7 +158,7 @@ fn an_agent_obeys_the_restored_cluster_and_ends_nothing_that_it_does_not_know() 
     node.is_told(&cluster.state, false);
     assert_eq!(node.ended, BTreeSet::new());
 
-    // The order that removes an orphan is the only one that ends it.
+    // An orphan stops only on an explicit request.
     let one = *unsaved.first().unwrap();
     cluster.ask(Command::RemoveOrphans { instances: vec![one] }).unwrap();
     let record = cluster.state.node(&NodeId::new("n1")).unwrap();
@@ -167,13 +167,13 @@ fn an_agent_obeys_the_restored_cluster_and_ends_nothing_that_it_does_not_know() 
     node.give(Input::Assigned { generation, assignments, forget, destroy, complete: false });
     assert_eq!(node.ended, BTreeSet::from([one]));
 
-    // An older member that is left somewhere is not obeyed.
+    // A leftover server with the old state is ignored.
     node.meets(&backup);
     assert!(node.agent.generation() > backup.index());
 }
 
 #[test]
-fn a_deployment_that_was_under_way_is_paused_and_nobody_of_before_is_a_member() {
+fn restore_pauses_deployments_and_removes_old_servers() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
@@ -197,20 +197,20 @@ fn a_deployment_that_was_under_way_is_paused_and_nobody_of_before_is_a_member() 
     assert_eq!(state.members().keys().copied().collect::<Vec<_>>(), [4]);
     assert!([1, 2, 3].iter().all(|it| state.is_former_member(*it)) && state.next_member() == Some(5));
 
-    // Who restores the same backup once more is behind all that the first attempt has done.
+    // A second restore of the same backup starts after every index of the first.
     assert!(again(&backup, NOW.0 + 60_000).index() > state.index());
-    // And a backup of the restored cluster knows both gaps.
+    // A restore of the restored cluster has both gaps.
     assert_eq!(again(state, NOW.0 + 60_000).gaps().len(), 2);
 }
 
-/// A cluster that was restored, its only node, and what it knows of the orphans there.
+/// A restored cluster and its only node.
 struct After {
     cluster: Cluster,
     node: Node,
 }
 
 impl After {
-    /// Restores `backup`; the node has run everything of `lost`, and tells what it sees.
+    /// Restores `backup`. The node runs the newer containers and reports them.
     fn restoring(backup: State, node: Node) -> Self {
         let restored = backup.restored(first_entry(NOW), Member::default());
         let mut after = Self { cluster: Cluster::going_on(restored), node };
@@ -220,7 +220,7 @@ impl After {
                 after.cluster.see(gone, Seen::Removed);
             }
         }
-        // What is missing is launched, at ports that are taken on the machine.
+        // Missing instances are launched on ports that orphans already hold.
         after.cluster.wait(20_000);
         after.tell();
         after
@@ -231,7 +231,7 @@ impl After {
         self.cluster.ask(Command::FindStrangers { node, strangers }).unwrap();
     }
 
-    /// Adopts an app's orphans, after a look at what that will do.
+    /// Runs a dry run, then adopts an app's orphans.
     fn adopt(&mut self, app: &str) -> Result<Outlook, Rejected> {
         self.adopt_those(app, |_| true)
     }
@@ -245,7 +245,7 @@ impl After {
         Ok(outlook)
     }
 
-    /// All do as they are told, until nothing is left to do.
+    /// Lets the agent act until the cluster converges.
     fn settle(&mut self) {
         for _ in 0..8 {
             self.cluster.wait(5_000);
@@ -256,7 +256,7 @@ impl After {
 }
 
 #[test]
-fn orphans_are_instances_again_as_they_run() {
+fn adopts_orphans_without_restarting_them() {
     let mut cluster = Cluster::with_nodes(1);
     for spec in [plain("/scaled", 1), plain("/updated", 1), plain("/same", 1)] {
         cluster.put(spec).unwrap();
@@ -281,16 +281,16 @@ fn orphans_are_instances_again_as_they_run() {
 
     let mut after = After::restoring(backup, node);
     let outlook = |returns, instances, stopped| Outlook { returns, instances, started: 0, stopped };
-    let [first, second] = lost.wanted("/new")[..] else { panic!("there are two") };
+    let [first, second] = lost.wanted("/new")[..] else { panic!("expected two instances") };
     assert_eq!(after.adopt_those("/new", |it| it == second), Ok(outlook(true, 1, 0)));
-    assert_eq!(after.adopt_those("/new", |it| it == first), Ok(outlook(false, 2, 0)), "one after the other will do");
+    assert_eq!(after.adopt_those("/new", |it| it == first), Ok(outlook(false, 2, 0)), "they can be adopted one at a time");
     assert_eq!(after.adopt("/scaled"), Ok(outlook(false, 3, 0)));
-    // The cluster has started the version that it knew in the meantime.
+    // The cluster has meanwhile started the version from the backup.
     assert_eq!(after.adopt("/updated"), Ok(outlook(false, 1, 1)));
     assert_eq!(after.adopt("/same"), Err(Rejected::Nothing), "it has no orphans");
     after.settle();
     assert!(after.node.ended.is_disjoint(&runs), "none of them was stopped");
-    assert_eq!(after.node.running, runs, "and nothing else runs by now");
+    assert_eq!(after.node.running, runs, "nothing else is running");
     for app in ["/new", "/scaled", "/updated", "/same"] {
         assert_eq!(after.cluster.wanted(app), lost.wanted(app), "{app}");
         let (now, then) = (&after.cluster.app(app).current.spec, &lost.app(app).current.spec);
@@ -299,9 +299,9 @@ fn orphans_are_instances_again_as_they_run() {
     assert!(!after.cluster.is_deploying());
     let (now, then) = [&after.cluster, &lost].map(|it| it.state.node(&NodeId::new("n1")).unwrap().clone()).into();
     assert!(now.orphans.is_empty());
-    assert_eq!((&now.used, &now.ports), (&then.used, &then.ports), "what they take is theirs");
+    assert_eq!((&now.used, &now.ports), (&then.used, &then.ports), "their resources are accounted for");
 
-    // It is an app like any other.
+    // The adopted app behaves like any other.
     after.cluster.put(plain("/new", 1)).unwrap();
     after.settle();
     assert_eq!(after.cluster.picture("/new"), "1 new running");
@@ -309,7 +309,7 @@ fn orphans_are_instances_again_as_they_run() {
 }
 
 #[test]
-fn what_cannot_be_adopted_says_why_and_runs_on() {
+fn unadoptable_orphan_keeps_running_with_a_reason() {
     let mut cluster = Cluster::with_nodes(1);
     cluster
         .ask(Command::SetSecret {
@@ -340,7 +340,7 @@ fn what_cannot_be_adopted_says_why_and_runs_on() {
 }
 
 #[test]
-fn what_is_deployed_after_a_restore_gets_no_port_of_an_orphan() {
+fn new_instances_avoid_ports_of_orphans() {
     let mut lost = Cluster::with_nodes(1);
     let backup = lost.state.clone();
     lost.put(plain("/unsaved", 3)).unwrap();

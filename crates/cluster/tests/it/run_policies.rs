@@ -1,4 +1,4 @@
-//! Run policies: what is refused, what is not, and who may say so.
+//! Run policies: what they reject and allow.
 
 use crate::support::{Cluster, app, image};
 use cluster::*;
@@ -24,15 +24,15 @@ fn rules(result: Result<Applied, Rejected>) -> Vec<&'static str> {
 }
 
 #[test]
-fn what_is_new_keeps_to_all_policies_around_it_and_what_runs_is_left_alone() {
+fn policies_apply_to_changes_but_not_to_running_versions() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/pay/api", 1)).unwrap();
     cluster.settle();
     cluster.ask(set("/pay", only("registry.example"))).unwrap();
     cluster.ask(set("/", RunPolicy { digests: true, ..RunPolicy::default() })).unwrap();
     assert_eq!(rules(cluster.put(app("/pay/web", 1))), ["registries", "digests"]);
-    assert_eq!(rules(cluster.put(app("/payroll/web", 1))), ["digests"], "a name that begins alike is another group");
-    assert_eq!(rules(cluster.put(app("/pay/api", 2))), [""; 0], "what it runs is what it ran before");
+    assert_eq!(rules(cluster.put(app("/payroll/web", 1))), ["digests"], "a shared name prefix is a different group");
+    assert_eq!(rules(cluster.put(app("/pay/api", 2))), [""; 0], "scaling is allowed");
     let changed = image(app("/pay/api", 2), "nginx:9");
     assert_eq!(rules(cluster.put(changed)), ["registries", "digests"]);
     let good = image(app("/pay/web", 1), "registry.example/web@sha256:00");
@@ -43,7 +43,7 @@ fn what_is_new_keeps_to_all_policies_around_it_and_what_runs_is_left_alone() {
 }
 
 #[test]
-fn a_quota_is_for_all_apps_together_and_names_who_has_most() {
+fn quota_covers_the_group_and_names_largest_apps() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/pay/api", 3)).unwrap();
     let quota = Quota { instances: Some(4), ..Quota::default() };
@@ -57,7 +57,7 @@ fn a_quota_is_for_all_apps_together_and_names_who_has_most() {
     };
     assert_eq!(rules(cluster.ask(scale(4))), ["instances"]);
     cluster.ask(scale(2)).unwrap();
-    // A quota that is smaller than what is there lets things become fewer.
+    // A group that is over its quota may still scale down.
     let quota = Quota { instances: Some(1), ..Quota::default() };
     cluster.ask(set("/pay", RunPolicy { quota, ..RunPolicy::default() })).unwrap();
     cluster.ask(scale(1)).unwrap();

@@ -1,4 +1,4 @@
-//! Secrets: who has which value, and who may change them.
+//! Secrets: which values apps get, and when they can change.
 
 use crate::support::{Cluster, app, id, image};
 use cluster::*;
@@ -16,14 +16,14 @@ fn set(secret: &str, value: &str) -> Command {
     Command::SetSecret { path: path(secret), sealed: sealed(value), restart: false, force: false }
 }
 
-/// An app that has a secret by the name `db`.
+/// Adds a secret named `db` to an app.
 fn with(mut spec: AppSpec, secret: &str) -> AppSpec {
     spec.run.secrets = [("db".to_owned(), path(secret))].into();
     spec.run.secret_env = [("PASSWORD".to_owned(), "db".to_owned())].into();
     spec
 }
 
-/// The values that the wanted instances of an app would be started with.
+/// Returns the values that an app's desired instances would start with.
 fn values(cluster: &Cluster, app: &str) -> Vec<String> {
     let order = |it: &InstanceId| {
         let order = cluster.state.assignment(cluster.state.instance(*it).unwrap());
@@ -37,7 +37,7 @@ fn values(cluster: &Cluster, app: &str) -> Vec<String> {
 }
 
 #[test]
-fn an_app_has_what_there_was_when_it_was_deployed_until_somebody_asks_for_the_new_one() {
+fn app_keeps_deployed_value_until_restarted() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.ask(set("/pay/db", "one")).unwrap();
     cluster.put(with(app("/pay/api", 2), "/pay/db")).unwrap();
@@ -64,7 +64,7 @@ fn an_app_has_what_there_was_when_it_was_deployed_until_somebody_asks_for_the_ne
 }
 
 #[test]
-fn who_goes_back_has_the_value_from_before() {
+fn rollback_restores_previous_value() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.ask(set("/pay/db", "good")).unwrap();
     cluster.put(with(app("/pay/api", 1), "/pay/db")).unwrap();
@@ -77,7 +77,7 @@ fn who_goes_back_has_the_value_from_before() {
 }
 
 #[test]
-fn old_values_are_forgotten_but_none_that_an_app_has() {
+fn prunes_old_values_unless_in_use() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.ask(set("/pay/db", "first")).unwrap();
     cluster.put(with(app("/pay/api", 1), "/pay/db")).unwrap();
@@ -95,7 +95,7 @@ fn old_values_are_forgotten_but_none_that_an_app_has() {
 }
 
 #[test]
-fn an_app_whose_secret_is_not_there_or_not_for_it_is_refused_and_one_that_is_had_stays() {
+fn rejects_missing_or_out_of_scope_secret_and_removal_while_in_use() {
     let mut cluster = Cluster::with_nodes(1);
     let missing = |app: &str, secret: &str| Rejected::SecretMissing { app: id(app), path: path(secret) };
     assert_eq!(cluster.put(with(app("/pay/api", 1), "/pay/db")).unwrap_err(), missing("/pay/api", "/pay/db"));
@@ -108,7 +108,7 @@ fn an_app_whose_secret_is_not_there_or_not_for_it_is_refused_and_one_that_is_had
     let remove = || Command::RemoveSecret { path: path("/pay/db") };
     let used = Rejected::SecretUsed { app: id("/pay/api"), path: path("/pay/db") };
     assert_eq!(cluster.ask(remove()).unwrap_err(), used);
-    // What a deployment may go back to is had as well.
+    // A version that a deployment may roll back to counts as a user.
     cluster.put(image(app("/pay/api", 1), "web:2")).unwrap();
     assert_eq!(cluster.ask(remove()).unwrap_err(), used);
     cluster.settle();
@@ -117,11 +117,11 @@ fn an_app_whose_secret_is_not_there_or_not_for_it_is_refused_and_one_that_is_had
 }
 
 #[test]
-fn a_refused_change_of_a_secret_changes_nothing() {
+fn rejected_secret_change_has_no_effect() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.ask(set("/pay/db", "one")).unwrap();
     cluster.put(with(app("/pay/api", 2), "/pay/db")).unwrap();
-    // Its first deployment is under way.
+    // Its first deployment is in progress.
     let before = cluster.state.clone();
     let restart = |force| Command::SetSecret { path: path("/pay/db"), sealed: sealed("two"), restart: true, force };
     assert!(matches!(cluster.ask(restart(false)).unwrap_err(), Rejected::Locked { .. }));
@@ -134,7 +134,7 @@ fn a_refused_change_of_a_secret_changes_nothing() {
 }
 
 #[test]
-fn nothing_is_given_to_what_has_started_or_is_to_end() {
+fn no_secrets_for_started_or_stopping_instances() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.ask(set("/db", "x")).unwrap();
     cluster.put(with(app("/pay/api", 1), "/db")).unwrap();
@@ -147,7 +147,7 @@ fn nothing_is_given_to_what_has_started_or_is_to_end() {
 }
 
 #[test]
-fn who_sees_a_part_of_the_cluster_sees_the_secrets_that_apps_there_may_have() {
+fn scoped_view_has_the_secrets_its_apps_may_use() {
     let mut cluster = Cluster::with_nodes(1);
     for it in ["/all", "/pay/db", "/pay/eu/db", "/payroll/db"] {
         cluster.ask(set(it, "x")).unwrap();
@@ -162,7 +162,7 @@ fn who_sees_a_part_of_the_cluster_sees_the_secrets_that_apps_there_may_have() {
 }
 
 #[test]
-fn registries_are_shown_the_nearest_login_in_its_newest_value() {
+fn registry_credentials_are_nearest_and_newest() {
     let mut cluster = Cluster::with_nodes(2);
     let shown = |cluster: &Cluster, spec: &AppSpec| {
         let due = cluster.state.registry_login(spec)?;
@@ -176,7 +176,7 @@ fn registries_are_shown_the_nearest_login_in_its_newest_value() {
     cluster.ask(set("/pay/docker-config", "pay")).unwrap();
     cluster.put(api.clone()).unwrap();
     cluster.ask(set("/pay/docker-config", "newer")).unwrap();
-    assert_eq!(shown(&cluster, &api).as_deref(), Some("newer"), "the registry knows no older one");
+    assert_eq!(shown(&cluster, &api).as_deref(), Some("newer"), "the registry accepts only the newest");
     let instance = cluster.state.instance(cluster.wanted("/pay/api")[0]).unwrap();
     let order = Assignment { started: false, ..cluster.state.assignment(instance) };
     let due: Vec<&str> = cluster.state.due(&order).map(|it| it.name).collect();
@@ -184,5 +184,5 @@ fn registries_are_shown_the_nearest_login_in_its_newest_value() {
 
     let mut other = with(api, "/docker-config");
     other.run.pull_secret = Some("db".to_owned());
-    assert_eq!(shown(&cluster, &other).as_deref(), Some("all"), "the one that the app names comes first");
+    assert_eq!(shown(&cluster, &other).as_deref(), Some("all"), "the secret that the app names takes precedence");
 }

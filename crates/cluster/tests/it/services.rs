@@ -1,4 +1,4 @@
-//! Apps that are found under one name in Consul are told so when they come.
+//! Warnings about apps that share a Consul service name.
 
 use crate::support::*;
 use cluster::*;
@@ -24,24 +24,24 @@ fn labelled(mut spec: AppSpec, value: &str) -> AppSpec {
 }
 
 #[test]
-fn two_names_that_lead_to_one_service_are_told() {
+fn warns_about_shared_service_name() {
     let mut cluster = Cluster::with_nodes(3);
     assert_eq!(shared(&cluster.put(app("/pay/api", 1)).unwrap()), []);
     let second = cluster.put(app("/api-pay", 1)).unwrap();
     assert_eq!(shared(&second), sharing("/api-pay", "api-pay", "/pay/api"));
     cluster.settle();
     let again = cluster.put(image(app("/pay/api", 1), "web:2")).unwrap();
-    assert_eq!(shared(&again), sharing("/pay/api", "api-pay", "/api-pay"), "and so is every change after that");
+    assert_eq!(shared(&again), sharing("/pay/api", "api-pay", "/api-pay"), "every later change warns too");
     cluster.settle();
 
     cluster.put(named(app("/web", 1), "admin")).unwrap();
     let port = cluster.put(app("/admin/web", 1)).unwrap();
-    assert_eq!(shared(&port), sharing("/admin/web", "web-admin", "/web"), "the names of ports as well");
+    assert_eq!(shared(&port), sharing("/admin/web", "web-admin", "/web"), "port names count too");
     assert_eq!(shared(&cluster.put(labelled(app("/hidden/web", 1), "false")).unwrap()), []);
     let label = cluster.put(labelled(app("/other", 1), "web")).unwrap();
     assert_eq!(shared(&label), sharing("/other", "web", "/web"));
 
-    // Two of one request, and what goes leaves its name.
+    // Two apps in one request conflict too, and a removed app frees its name.
     let both = vec![(app("/a/b", 1), Expect::Any), (app("/b-a", 1), Expect::Any)];
     let both = cluster.ask(Command::PutApps { apps: both, force: false }).unwrap();
     assert_eq!(shared(&both), sharing("/b-a", "b-a", "/a/b"));
@@ -53,7 +53,7 @@ fn two_names_that_lead_to_one_service_are_told() {
 }
 
 #[test]
-fn an_operator_may_have_them_refused() {
+fn unique_services_setting_rejects_conflicts() {
     let mut cluster = Cluster::with_nodes(3);
     cluster.put(app("/pay/api", 1)).unwrap();
     cluster.put(app("/api-pay", 1)).unwrap();
@@ -64,7 +64,7 @@ fn an_operator_may_have_them_refused() {
     assert!(matches!(&refused, Rejected::ServiceTaken(it) if it.service == "api-pay"), "{refused:?}");
     assert!(refused.to_string().contains("'/third' would be found in Consul as 'api-pay'"), "{refused}");
     assert!(cluster.state.app(&id("/third")).is_none());
-    cluster.put(app("/api-pay", 2)).expect("what has the name already goes on");
+    cluster.put(app("/api-pay", 2)).expect("an app that already has the name can still change");
     cluster.settle();
     assert_eq!(cluster.picture("/api-pay"), "2 new healthy");
 }

@@ -1,4 +1,5 @@
-//! A cluster without raft, disk or Docker: entries are applied at once, and agents do as they are told when asked to.
+//! A test cluster without Raft, disk or Docker. Entries apply immediately, and agents act only when the test tells them
+//! to.
 
 use cluster::*;
 use model::protocol::{Observation, Seen};
@@ -7,18 +8,18 @@ use std::collections::BTreeMap;
 /// A mebibyte.
 pub(crate) const MIB: u64 = 1 << 20;
 
-/// A cluster and its leader's agenda.
+/// A cluster and its leader's work queue.
 pub(crate) struct Cluster {
     pub(crate) state: State,
     pub(crate) agenda: Agenda,
     pub(crate) now: u64,
-    /// By so much the wall clock differs from that.
+    /// The wall clock's offset from `now`.
     pub(crate) skew_ms: i64,
     index: u64,
 }
 
 impl Cluster {
-    /// A cluster of nodes `n1`, `n2`, … with 4 cores and 8 GiB each, and a `rack` attribute: `a`, `b`, `a`, …
+    /// Returns a cluster of nodes `n1`, `n2`, … with 4 cores and 8 GiB each, alternating between racks `a` and `b`.
     pub(crate) fn with_nodes(n: usize) -> Self {
         let mut cluster = Self { state: State::new(), agenda: Agenda::default(), now: 1_000, skew_ms: 0, index: 0 };
         cluster.ask(Command::Found { cluster: ClusterId(1) }).unwrap();
@@ -30,7 +31,7 @@ impl Cluster {
         cluster
     }
 
-    /// A cluster that was there before, with a new leader.
+    /// Returns a cluster with this state and a new leader.
     pub(crate) fn going_on(state: State) -> Self {
         let (agenda, now, index) = (Agenda::everything(&state), state.moment().0, state.index());
         let mut cluster = Self { state, agenda, now, skew_ms: 0, index };
@@ -38,7 +39,7 @@ impl Cluster {
         cluster
     }
 
-    /// The same, as late as this.
+    /// Simulates a new leader that takes over at `now`.
     pub(crate) fn at(mut self, now: u64) -> Self {
         self.now = now;
         self.agenda = Agenda::everything(&self.state);
@@ -46,14 +47,14 @@ impl Cluster {
         self
     }
 
-    /// Applies a command, and everything it leads to by itself.
+    /// Applies a command and then runs the planner.
     pub(crate) fn ask(&mut self, command: Command) -> Result<Applied, Rejected> {
         let applied = self.apply(command);
         self.plan();
         applied
     }
 
-    /// The same, in the name of a user.
+    /// Applies a command as a user and then runs the planner.
     pub(crate) fn ask_as(&mut self, name: &str, command: Command) -> Result<Applied, Rejected> {
         let principal = Principal::named("10.0.0.1", name);
         let applied = self.apply_as(principal, command);
@@ -61,7 +62,7 @@ impl Cluster {
         applied
     }
 
-    /// Applies a command, and nothing else.
+    /// Applies a command without planning.
     pub(crate) fn apply(&mut self, command: Command) -> Result<Applied, Rejected> {
         self.apply_as(Principal::Leader, command)
     }
@@ -83,9 +84,9 @@ impl Cluster {
             if steps.is_empty() {
                 return;
             }
-            self.apply(Command::Execute { steps }).expect("a fresh plan is right");
+            self.apply(Command::Execute { steps }).expect("a fresh plan applies");
         }
-        panic!("the plan never ends");
+        panic!("planning does not converge");
     }
 
     pub(crate) fn register(&mut self, name: &str, attributes: &[(&str, &str)]) -> Result<Applied, Rejected> {
@@ -96,14 +97,13 @@ impl Cluster {
         self.ask(Command::PutApps { apps: vec![(spec, Expect::Any)], force: false })
     }
 
-    /// Time passes.
+    /// Advances the clock and runs the planner.
     pub(crate) fn wait(&mut self, ms: u64) {
         self.now += ms;
         self.plan();
     }
 
-    /// The agents of all reachable nodes do what is asked of them, once: start what is staged, remove what shall stop.
-    /// New instances come up with this health.
+    /// Lets all reachable agents act once: staged instances start with this health, and stopping ones are removed.
     pub(crate) fn obey(&mut self, health: Health) {
         for instance in self.state.instances().cloned().collect::<Vec<_>>() {
             if self.state.is_unreachable(&instance) {
@@ -120,7 +120,7 @@ impl Cluster {
         }
     }
 
-    /// Everybody obeys until all is quiet.
+    /// Runs the agents until nothing changes.
     pub(crate) fn settle(&mut self) {
         for _ in 0..100 {
             let before = self.index;
@@ -129,35 +129,35 @@ impl Cluster {
                 return;
             }
         }
-        panic!("the cluster never comes to rest");
+        panic!("the cluster does not converge");
     }
 
-    /// An agent that knows what is wanted reports one instance.
+    /// Reports an instance's state under its assigned health checks.
     pub(crate) fn see(&mut self, instance: InstanceId, seen: Seen) {
         let judged_by = self.state.assignment(self.state.instance(instance).expect("a known instance")).policy;
         self.see_judged_by(judged_by, instance, seen);
     }
 
-    /// An agent that knows a version reports one instance.
+    /// Reports an instance's state under the health checks of version `judged_by`.
     pub(crate) fn see_judged_by(&mut self, judged_by: Version, instance: InstanceId, seen: Seen) {
         let node = self.state.instance(instance).expect("a known instance").node.clone();
         let observations = vec![Observation { instance, judged_by, trial: None, seen, evidence: None }];
         let _ = self.ask(Command::Report { node, observations, destroyed: Vec::new() });
     }
 
-    /// An agent reports that an instance ended by itself.
+    /// Reports that an instance exited with code 1.
     pub(crate) fn crash(&mut self, instance: InstanceId) {
         let end = End { kind: EndKind::Failed, exit_code: Some(1), message: "exit code 1".to_owned() };
         self.see(instance, Seen::Ended(end));
     }
 
-    /// The wanted instances of an app, oldest first.
+    /// Returns an app's desired instances, oldest first.
     pub(crate) fn wanted(&self, app: &str) -> Vec<InstanceId> {
         let Some(app) = self.state.app(&id(app)) else { return Vec::new() };
         self.state.instances_of(app).filter(|it| it.is_wanted()).map(|it| it.id).collect()
     }
 
-    /// How many instances of an app exist, by goal, condition and version; for people.
+    /// Summarizes an app's instances by version and state, such as `2 new healthy`.
     pub(crate) fn picture(&self, app: &str) -> String {
         let Some(app) = self.state.app(&id(app)) else { return "gone".to_owned() };
         let mut groups: BTreeMap<String, u32> = BTreeMap::new();
@@ -176,18 +176,18 @@ impl Cluster {
         groups.join(", ")
     }
 
-    /// The app's record.
+    /// Returns an app that must exist.
     pub(crate) fn app(&self, app: &str) -> &App {
-        self.state.app(&id(app)).expect("the app is there")
+        self.state.app(&id(app)).expect("the app exists")
     }
 
-    /// Whether a deployment is under way.
+    /// Returns whether a deployment is in progress.
     pub(crate) fn is_deploying(&self) -> bool {
         self.state.deployments().any(|it| it.is_active())
     }
 }
 
-/// Settings with which a new instance counts as soon as it serves: how long it must have lived is `living`'s subject.
+/// Returns settings without a minimum healthy time, which has its own test module.
 pub(crate) fn settings() -> Settings {
     Settings { min_live_ms: 0, ..Settings::default() }
 }
@@ -209,7 +209,7 @@ pub(crate) fn node(name: &str, attributes: &[(&str, &str)]) -> NodeDescription {
     }
 }
 
-/// An app of `n` small instances with one drawn port and one health check.
+/// Returns an app of `n` small instances with one dynamic port and one health check.
 pub(crate) fn app(name: &str, n: u32) -> AppSpec {
     let mut spec = testing::app(name, 1);
     spec.instances = n;
@@ -222,19 +222,19 @@ pub(crate) fn port(host_port: WantedHostPort) -> PortSpec {
     PortSpec { host_port, ..testing::port() }
 }
 
-/// The same app with another image.
+/// Sets the image.
 pub(crate) fn image(mut spec: AppSpec, image: &str) -> AppSpec {
     image.clone_into(&mut spec.run.image);
     spec
 }
 
-/// The same app with these limits of an update, in percent.
+/// Sets the upgrade strategy, in percent.
 pub(crate) fn upgrade(mut spec: AppSpec, min_health: u32, max_over: u32) -> AppSpec {
     spec.policy.upgrade = UpgradeStrategy { min_health_ppm: min_health * 10_000, max_over_ppm: max_over * 10_000 };
     spec
 }
 
-/// The same app with these constraints.
+/// Sets the constraints.
 pub(crate) fn constrained(mut spec: AppSpec, constraints: &[(&str, Operator, Option<&str>)]) -> AppSpec {
     let constraint = |(field, operator, value): &(&str, Operator, Option<&str>)| Constraint {
         field: (*field).to_owned(),

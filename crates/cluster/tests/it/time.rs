@@ -1,21 +1,21 @@
-//! Wall clocks go where they want; what waits goes on.
+//! Timers are unaffected by wall-clock jumps.
 
 use crate::support::{Cluster, app, node};
 use cluster::*;
 
 const HOUR: i64 = 3_600_000;
 
-/// An hour, a day, two years, both ways.
+/// An hour, a day and two years, in both directions.
 const JUMPS: [i64; 6] = [HOUR, -HOUR, 24 * HOUR, -24 * HOUR, 2 * 365 * 24 * HOUR, -2 * 365 * 24 * HOUR];
 
-/// A cluster in the year 2026, whose wall clock can be set.
+/// Returns a cluster whose wall clock is in 2026.
 fn cluster() -> Cluster {
     let mut cluster = Cluster::with_nodes(2);
     cluster.skew_ms = 56 * 365 * 24 * HOUR;
     cluster
 }
 
-/// Lets something be written while the clock is set wrongly.
+/// Writes an entry while the wall clock is off by `by_ms`.
 fn with_wrong_clock(cluster: &mut Cluster, by_ms: i64) {
     cluster.skew_ms += by_ms;
     let _ = cluster.ask(Command::Register { node: node("n9", &[("rack", &format!("{by_ms}"))]) });
@@ -23,7 +23,7 @@ fn with_wrong_clock(cluster: &mut Cluster, by_ms: i64) {
 }
 
 #[test]
-fn delays_after_failures_last_as_long_whatever_clocks_say() {
+fn backoff_ignores_clock_jumps() {
     for jump in JUMPS {
         let mut cluster = cluster();
         cluster.put(app("/web", 1)).unwrap();
@@ -42,7 +42,7 @@ fn delays_after_failures_last_as_long_whatever_clocks_say() {
 }
 
 #[test]
-fn deployments_fail_at_their_deadline_whatever_clocks_say() {
+fn deployment_deadline_ignores_clock_jumps() {
     for jump in JUMPS {
         let mut cluster = cluster();
         cluster.put(app("/web", 1)).unwrap();
@@ -56,7 +56,7 @@ fn deployments_fail_at_their_deadline_whatever_clocks_say() {
 }
 
 #[test]
-fn instances_of_lost_nodes_are_given_up_in_time_whatever_clocks_say() {
+fn lost_instance_replacement_ignores_clock_jumps() {
     for jump in JUMPS {
         let mut cluster = cluster();
         let mut spec = app("/web", 1);
@@ -71,12 +71,12 @@ fn instances_of_lost_nodes_are_given_up_in_time_whatever_clocks_say() {
         assert_eq!(cluster.wanted("/web"), [lost], "not before, jump {jump}");
         cluster.wait(1_100);
         let wanted = cluster.wanted("/web");
-        assert!(wanted.len() == 1 && wanted != [lost], "another one comes, jump {jump}");
+        assert!(wanted.len() == 1 && wanted != [lost], "it is replaced, jump {jump}");
     }
 }
 
 #[test]
-fn what_is_shown_is_right_again_and_versions_go_on() {
+fn displayed_time_recovers_and_versions_keep_increasing() {
     for jump in JUMPS {
         let mut cluster = cluster();
         let mut versions = Vec::new();
@@ -91,13 +91,13 @@ fn what_is_shown_is_right_again_and_versions_go_on() {
         put(&mut cluster, 3);
         cluster.skew_ms -= jump;
         put(&mut cluster, 4);
-        // What is wanted already is answered as well.
+        // An unchanged definition also returns a version.
         put(&mut cluster, 4);
         let right = cluster.now.cast_signed() + cluster.skew_ms;
         assert_eq!(cluster.state.time().0.cast_signed(), right);
         assert!(versions.is_sorted(), "jump {jump}: {versions:?}");
         versions.dedup();
-        assert_eq!(versions.len(), 4, "what is wanted already has its version");
+        assert_eq!(versions.len(), 4, "an unchanged definition keeps its version");
         cluster.plan();
         let launched = cluster.state.instances().next_back().unwrap().launched_at;
         assert!(launched.0.abs_diff(right.cast_unsigned()) < 1_000);

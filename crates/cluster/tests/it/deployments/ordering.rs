@@ -1,4 +1,4 @@
-//! Deployments of several apps: in the order of their dependencies, and with an end in any case.
+//! Deployments of several apps: dependency order, deadlines and limits.
 
 use crate::support::*;
 use cluster::apply::{DEADLINE_LABEL, ROLLBACK_LABEL};
@@ -23,7 +23,7 @@ fn put_all(cluster: &mut Cluster, apps: &[AppSpec]) -> Result<Applied, Rejected>
     cluster.ask(Command::PutApps { apps, force: false })
 }
 
-/// In which order the apps of a deployment get their first new instance.
+/// Returns the apps in the order in which they get their first new instance.
 fn order(cluster: &mut Cluster, apps: &[&str]) -> Vec<Vec<String>> {
     let mut order: Vec<Vec<String>> = Vec::new();
     for _ in 0..50 {
@@ -88,7 +88,7 @@ fn a_group_that_depends_on_another_waits_with_all_its_apps() {
 }
 
 #[test]
-fn dependencies_in_a_circle_are_refused_and_change_nothing() {
+fn rejects_dependency_cycles() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(after(app("/g/a", 1), &["/b"])).unwrap();
     let before = cluster.state.clone();
@@ -104,7 +104,7 @@ fn dependencies_in_a_circle_are_refused_and_change_nothing() {
 }
 
 #[test]
-fn an_app_that_waits_for_its_turn_stays_what_it_was() {
+fn waiting_app_keeps_its_old_version() {
     let mut cluster = Cluster::with_nodes(3);
     put_all(&mut cluster, &[app("/db", 1), after(app("/web", 2), &["/db"])]).unwrap();
     cluster.settle();
@@ -114,9 +114,9 @@ fn an_app_that_waits_for_its_turn_stays_what_it_was() {
     cluster.crash(old[0]);
     cluster.wait(5_000);
     let now = cluster.wanted("/web");
-    assert_eq!(now.len(), 2, "its old number");
+    assert_eq!(now.len(), 2, "the old instance count");
     let replacement = cluster.state.instance(now[1]).unwrap();
-    assert_eq!(cluster.state.spec_of(replacement).unwrap().run.image, "web:1", "its old content");
+    assert_eq!(cluster.state.spec_of(replacement).unwrap().run.image, "web:1", "the old image");
     let deployment = cluster.state.active_deployments().next().unwrap().clone();
     let why = explain::deployment(&cluster.state, &deployment, Moment(cluster.now)).join("; ");
     assert!(why.ends_with("/web wait for those that they depend on"), "{why}");
@@ -126,7 +126,7 @@ fn an_app_that_waits_for_its_turn_stays_what_it_was() {
 }
 
 #[test]
-fn a_forced_change_of_a_waiting_app_starts_from_what_it_still_is() {
+fn forced_change_of_waiting_app_skips_intermediate_version() {
     let mut cluster = Cluster::with_nodes(3);
     put_all(&mut cluster, &[app("/db", 1), after(app("/web", 2), &["/db"])]).unwrap();
     cluster.settle();
@@ -137,7 +137,7 @@ fn a_forced_change_of_a_waiting_app_starts_from_what_it_still_is() {
     assert_eq!(cluster.wanted("/web"), old, "/db is not done, so it still waits");
     cluster.settle();
     assert!(cluster.state.instances().all(|it| cluster.state.spec_of(it).unwrap().run.image != "web:2"));
-    assert_eq!(cluster.app("/db").current.spec.run.image, "db:2", "what was taken over was finished");
+    assert_eq!(cluster.app("/db").current.spec.run.image, "db:2", "the superseded deployment's work was finished");
     assert!(!cluster.is_deploying());
 }
 
@@ -170,7 +170,7 @@ fn readiness_check() -> ReadinessCheck {
     }
 }
 
-/// A deployment of an app that never becomes healthy, past its deadline.
+/// Deploys an app that never becomes healthy, and waits `seconds`.
 fn hopeless(cluster: &mut Cluster, spec: AppSpec, seconds: u64) -> DeploymentId {
     let deployment = cluster.put(spec).unwrap().deployment.unwrap();
     for _ in 0..seconds {
@@ -181,29 +181,29 @@ fn hopeless(cluster: &mut Cluster, spec: AppSpec, seconds: u64) -> DeploymentId 
 }
 
 #[test]
-fn without_progress_a_deployment_fails_and_says_what_it_waited_for() {
+fn stalled_deployment_fails_with_reason() {
     let mut cluster = Cluster::with_nodes(3);
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
     let old = cluster.wanted("/web");
     let spec = image(app("/web", 2), "bad:1");
     let id = hopeless(&mut cluster, spec.clone(), 599);
-    assert!(cluster.is_deploying(), "ten minutes are not over");
+    assert!(cluster.is_deploying(), "the ten-minute deadline has not passed");
     cluster.wait(5_000);
     let Some(Outcome::Failed { reason, rolled_back_by: None }) = &cluster.state.deployment(id).unwrap().outcome else {
         panic!("{:?}", cluster.state.deployment(id));
     };
     assert!(reason.starts_with("no progress for 600 s; /web: "), "{reason}");
-    assert!(old.iter().all(|it| cluster.wanted("/web").contains(it)), "the old ones still serve");
+    assert!(old.iter().all(|it| cluster.wanted("/web").contains(it)), "the old instances keep running");
     assert!(!cluster.is_deploying());
-    // Zero is for ever, as in Marathon.
+    // Zero means no deadline, as in Marathon.
     let patient = labelled(image(spec, "bad:2"), DEADLINE_LABEL, "0");
     hopeless(&mut cluster, patient, 2_000);
     assert!(cluster.is_deploying());
 }
 
 #[test]
-fn a_failed_deployment_is_rolled_back_where_that_was_asked_for() {
+fn failed_deployment_rolls_back_if_configured() {
     let mut cluster = Cluster::with_nodes(3);
     put_all(&mut cluster, &[app("/db", 1), after(app("/web", 2), &["/db"])]).unwrap();
     cluster.settle();
@@ -217,13 +217,13 @@ fn a_failed_deployment_is_rolled_back_where_that_was_asked_for() {
     cluster.settle();
     let deployment = cluster.state.deployment(put.deployment.unwrap()).unwrap();
     assert!(matches!(deployment.outcome, Some(Outcome::Failed { rolled_back_by: Some(_), .. })), "{deployment:?}");
-    assert_eq!([cluster.wanted("/db"), cluster.wanted("/web")], before, "not one container was touched");
+    assert_eq!([cluster.wanted("/db"), cluster.wanted("/web")], before, "no container was replaced");
     assert_eq!(cluster.app("/web").current.spec.run.image, "web:1");
     assert!(!cluster.is_deploying());
 }
 
 #[test]
-fn what_is_deleted_stays_deleted_and_comes_back_only_by_a_rollback() {
+fn deleted_app_returns_only_by_rollback() {
     let group =
         |apps| GroupUpdate { id: PathId::parse("/g").unwrap(), apps: Some(apps), groups: None, dependencies: None };
     let put = |update| Command::PutGroup { update, absent: false, force: false };
@@ -244,12 +244,12 @@ fn what_is_deleted_stays_deleted_and_comes_back_only_by_a_rollback() {
 }
 
 #[test]
-fn crashing_again_and_again_is_no_progress() {
+fn crash_loop_is_not_progress() {
     let mut cluster = Cluster::with_nodes(2);
     let mut spec = labelled(app("/web", 1), DEADLINE_LABEL, "60");
     spec.policy.health_checks.clear();
     let id = cluster.put(spec).unwrap().deployment.unwrap();
-    // It ends before anybody has seen it running.
+    // It exits before it is ever reported as running.
     for _ in 0..70 {
         for instance in cluster.wanted("/web") {
             cluster.crash(instance);
@@ -261,7 +261,7 @@ fn crashing_again_and_again_is_no_progress() {
         }
     }
     let outcome = &cluster.state.deployment(id).unwrap().outcome;
-    // With no health check one that runs is as wanted: the deployment may succeed between two crashes, but it ends.
+    // Without health checks the deployment may succeed between two crashes, but it must end.
     assert!(outcome.is_some(), "{outcome:?}");
 }
 
@@ -275,7 +275,7 @@ fn a_new_instance_takes_over_only_when_it_is_ready() {
     spec.policy.readiness_checks = vec![readiness_check()];
     cluster.put(spec).unwrap();
     cluster.obey(Health::Healthy);
-    let [_, new] = cluster.wanted("/web")[..] else { panic!("both are there") };
+    let [_, new] = cluster.wanted("/web")[..] else { panic!("expected both instances") };
     assert!(cluster.wanted("/web").contains(&old), "healthy, but not ready");
     let running = |ready, status| {
         let response = ReadinessResponse { status, content_type: String::new(), body: String::new() };
@@ -295,18 +295,18 @@ fn a_new_instance_takes_over_only_when_it_is_ready() {
 }
 
 #[test]
-fn old_instances_are_judged_by_their_own_health_checks() {
+fn old_instances_use_their_own_health_checks() {
     let mut cluster = Cluster::with_nodes(2);
     let mut unchecked = app("/web", 3);
     unchecked.policy.health_checks.clear();
     cluster.put(unchecked).unwrap();
     cluster.obey(Health::Unknown);
     cluster.put(image(app("/web", 3), "web:2")).unwrap();
-    assert_eq!(cluster.picture("/web"), "3 new staging, 3 old running", "none was taken for sick");
+    assert_eq!(cluster.picture("/web"), "3 new staging, 3 old running", "none counts as unhealthy");
 }
 
 #[test]
-fn too_many_deployments_at_once_are_refused() {
+fn rejects_too_many_concurrent_deployments() {
     let mut cluster = Cluster::with_nodes(1);
     let settings = Settings { max_deployments: 2, ..settings() };
     cluster.ask(Command::Configure { settings }).unwrap();
@@ -318,14 +318,14 @@ fn too_many_deployments_at_once_are_refused() {
 }
 
 #[test]
-fn an_instance_that_does_not_start_in_time_is_replaced_and_its_news_count() {
+fn launch_timeout_replaces_instance_and_resets_on_progress() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 1)).unwrap();
     let first = cluster.wanted("/web")[0];
     cluster.wait(200_000);
     cluster.see(first, Seen::Staging { message: "pulling image web:1".to_owned() });
     cluster.wait(200_000);
-    assert_eq!(cluster.wanted("/web"), [first], "there were news of it");
+    assert_eq!(cluster.wanted("/web"), [first], "it reported progress");
     cluster.wait(100_000);
     assert_ne!(cluster.wanted("/web"), [first]);
     let failure = cluster.app("/web").last_failure.clone().unwrap();
@@ -333,7 +333,7 @@ fn an_instance_that_does_not_start_in_time_is_replaced_and_its_news_count() {
 }
 
 #[test]
-fn marathons_restart_on_any_change_can_be_had_back() {
+fn restart_on_policy_change_matches_marathon() {
     for (restart, replaced) in [(false, false), (true, true)] {
         let mut cluster = Cluster::with_nodes(1);
         let settings = Settings { restart_on_policy_change: restart, ..settings() };
@@ -366,7 +366,7 @@ fn scaling_down_keeps_groups_even() {
 }
 
 #[test]
-fn a_rollback_that_fails_as_well_ends_there() {
+fn failed_rollback_is_not_rolled_back() {
     let mut cluster = Cluster::with_nodes(2);
     let settings = Settings { deployment_rollback: true, deployment_deadline_ms: 10_000, ..settings() };
     cluster.ask(Command::Configure { settings }).unwrap();
@@ -384,7 +384,7 @@ fn a_rollback_that_fails_as_well_ends_there() {
 }
 
 #[test]
-fn an_app_whose_turn_has_come_does_not_wait_for_the_failures_of_what_it_was() {
+fn backoff_resets_when_app_starts_its_turn() {
     let mut cluster = Cluster::with_nodes(2);
     put_all(&mut cluster, &[app("/db", 1), after(app("/web", 1), &["/db"])]).unwrap();
     cluster.settle();
@@ -403,7 +403,7 @@ fn an_app_whose_turn_has_come_does_not_wait_for_the_failures_of_what_it_was() {
 }
 
 #[test]
-fn scaling_down_in_an_update_keeps_those_that_are_ready() {
+fn scaling_down_during_update_keeps_ready_instances() {
     let mut cluster = Cluster::with_nodes(2);
     let mut spec = upgrade(app("/web", 3), 0, 0);
     spec.policy.readiness_checks = vec![readiness_check()];
@@ -419,7 +419,7 @@ fn scaling_down_in_an_update_keeps_those_that_are_ready() {
 }
 
 #[test]
-fn a_plan_that_came_too_late_counts_only_successors_that_are_ready() {
+fn stale_plan_counts_only_ready_replacements() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(upgrade(app("/web", 1), 100, 0)).unwrap();
     cluster.settle();
@@ -433,7 +433,7 @@ fn a_plan_that_came_too_late_counts_only_successors_that_are_ready() {
 }
 
 #[test]
-fn a_failed_deployment_that_cannot_be_rolled_back_says_why() {
+fn impossible_rollback_is_explained() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/g/old", 1)).unwrap();
     cluster.settle();
@@ -454,14 +454,14 @@ fn a_failed_deployment_that_cannot_be_rolled_back_says_why() {
 }
 
 #[test]
-fn dependencies_are_walked_without_a_stack_of_calls_however_long_a_chain_is() {
+fn long_dependency_chain_does_not_overflow_the_stack() {
     const N: u32 = 100_000;
     let ids: Vec<AppId> = (0..=N).map(|n| id(&format!("/chain/app-{n:06}"))).collect();
     let next: Vec<[PathId; 1]> = ids.iter().skip(1).map(|it| [PathId::from(it)]).collect();
     let links = ids.iter().zip(&next).map(|(app, next)| (app.clone(), Some(&next[..])));
     let mut overlay = layers::Overlay { apps: links.collect(), ..layers::Overlay::default() };
     overlay.apps.insert(ids[N as usize].clone(), Some(&[]));
-    // The walk begins at the first, and is below all others when it comes to the last.
+    // The walk starts at the first app, so it reaches the last at full depth.
     let depths = layers::depths(&State::new(), &overlay).unwrap();
     assert_eq!((depths.apps[&ids[0]], depths.apps[&ids[N as usize]]), (N, 0));
     assert_eq!(depths.longest, Some((ids[0].clone(), N + 1)));
@@ -472,7 +472,7 @@ fn dependencies_are_walked_without_a_stack_of_calls_however_long_a_chain_is() {
 }
 
 #[test]
-fn a_chain_of_dependencies_has_a_limit_that_its_refusal_names() {
+fn rejects_dependency_chain_over_limit() {
     let max = layers::CHAIN_MAX as usize;
     let link = |n: usize| after(app(&format!("/chain/app-{n:04}"), 0), &[&format!("/chain/app-{:04}", n + 1)]);
     let chain = |n: usize| -> Vec<AppSpec> {
@@ -489,7 +489,7 @@ fn a_chain_of_dependencies_has_a_limit_that_its_refusal_names() {
     put_all(&mut cluster, &chain(max)).unwrap();
     cluster.settle();
 
-    // One more before the first, by the app itself or by its group.
+    // Prepend one more, through an app's or a group's dependencies.
     let before = after(app("/first", 0), &["/chain/app-0000"]);
     assert_eq!(cluster.put(before), too_deep("/first", max + 1));
     cluster.put(app("/g/first", 0)).unwrap();
@@ -499,7 +499,7 @@ fn a_chain_of_dependencies_has_a_limit_that_its_refusal_names() {
     let put = Command::PutGroup { update, absent: false, force: false };
     assert_eq!(cluster.ask(put).map(drop), too_deep("/g/first", max + 1).map(|_: Applied| ()));
 
-    // Others may make a chain longer from below. Who does not change what it depends on is not held to that.
+    // A chain may grow at its far end. Apps whose dependencies are unchanged are not rejected for that.
     let last = format!("/chain/app-{:04}", max - 1);
     cluster.put(after(app(&last, 0), &["/tail"])).unwrap();
     cluster.put(app("/tail", 0)).unwrap();
@@ -511,7 +511,7 @@ fn a_chain_of_dependencies_has_a_limit_that_its_refusal_names() {
 }
 
 #[test]
-fn what_is_kept_of_a_failure_is_bounded_whatever_agents_say() {
+fn failure_text_is_bounded() {
     let mut cluster = Cluster::with_nodes(2);
     let apps: Vec<AppSpec> = (0..60).map(|n| labelled(app(&format!("/app-{n}"), 1), DEADLINE_LABEL, "60")).collect();
     put_all(&mut cluster, &apps).unwrap();
@@ -530,7 +530,7 @@ fn what_is_kept_of_a_failure_is_bounded_whatever_agents_say() {
 }
 
 #[test]
-fn a_plan_fits_into_an_entry_of_the_log() {
+fn plan_fits_in_a_log_entry() {
     let mut cluster = Cluster::with_nodes(2);
     let n = 4_000;
     let apps: Vec<AppSpec> = (0..n).map(|n| app(&format!("/{}/{n}", "a".repeat(63)), 0)).collect();
@@ -548,13 +548,13 @@ fn a_plan_fits_into_an_entry_of_the_log() {
 }
 
 #[test]
-fn what_is_done_before_its_turn_is_noted_when_that_comes() {
+fn app_that_is_ready_early_settles_only_on_its_turn() {
     let mut cluster = Cluster::with_nodes(3);
     cluster.put(app("/db", 1)).unwrap();
     cluster.settle();
     let web = after(app("/web", 1), &["/db"]);
     cluster.put(web.clone()).unwrap();
-    // It takes over what is begun, and is busy with something else for as long as nothing has room for it.
+    // This deployment takes over `/web`, but is stuck on `/db`, which cannot be placed.
     let mut large = app("/db", 1);
     large.run.resources.cpu_milli = 1_000_000;
     let apps = vec![(large, Expect::Any), (web, Expect::Any)];
@@ -562,7 +562,7 @@ fn what_is_done_before_its_turn_is_noted_when_that_comes() {
     cluster.obey(Health::Healthy);
     cluster.obey(Health::Healthy);
     let steps = plan(&cluster.state, &mut Agenda::everything(&cluster.state), Moment(cluster.now)).steps;
-    assert!(!steps.iter().any(|it| matches!(it, Step::Settle { .. })), "it would be refused, for ever: {steps:?}");
+    assert!(!steps.iter().any(|it| matches!(it, Step::Settle { .. })), "this step would be rejected and proposed forever: {steps:?}");
     assert_eq!(cluster.picture("/web"), "1 new healthy");
 
     cluster.ask(Command::PutApps { apps: vec![(app("/db", 1), Expect::Any)], force: true }).unwrap();

@@ -1,4 +1,4 @@
-//! Orders: changes for those who ask once and want to know the end.
+//! Deploy requests: idempotency and outcomes.
 
 use crate::support::{Cluster, app, id, image};
 use cluster::*;
@@ -21,7 +21,7 @@ fn outcome(cluster: &Cluster, applied: &Applied) -> Option<Outcome> {
 }
 
 #[test]
-fn an_order_is_carried_out_once() {
+fn deploy_request_is_idempotent() {
     let mut cluster = Cluster::with_nodes(1);
     let first = deploy(&mut cluster, order(vec![app("/web", 1)], Some(named(1, 1)))).unwrap();
     cluster.settle();
@@ -29,20 +29,20 @@ fn an_order_is_carried_out_once() {
     cluster.settle();
     let again = deploy(&mut cluster, order(vec![app("/web", 1)], Some(named(1, 1)))).unwrap();
     assert_eq!((again.deployment, again.repeated), (first.deployment, true));
-    assert!(cluster.state.app(&id("/web")).is_none(), "what was done since stays");
+    assert!(cluster.state.app(&id("/web")).is_none(), "later changes are kept");
 
     let other = deploy(&mut cluster, order(vec![app("/web", 2)], Some(named(1, 2))));
     assert_eq!(other, Err(Rejected::KeyTaken { deployment: first.deployment.unwrap() }));
     let restored = State::clone(&cluster.state).indexed();
-    assert!(restored.answered(named(1, 1)).is_some(), "a member that was given a snapshot knows it too");
+    assert!(restored.answered(named(1, 1)).is_some(), "the key survives a snapshot");
 
     cluster.wait(ONCE_MS);
     let later = deploy(&mut cluster, order(vec![app("/web", 1)], Some(named(1, 1)))).unwrap();
-    assert!(!later.repeated && later.deployment != first.deployment, "after a day the name is free");
+    assert!(!later.repeated && later.deployment != first.deployment, "the key expires after a day");
 }
 
 #[test]
-fn a_refused_order_may_come_again() {
+fn rejected_request_can_be_retried() {
     let mut cluster = Cluster::with_nodes(1);
     let mut refused = order(vec![app("/web", 1)], Some(named(1, 1)));
     refused.apps[0].1 = Expect::Version(Timestamp(5));
@@ -51,17 +51,17 @@ fn a_refused_order_may_come_again() {
 }
 
 #[test]
-fn no_more_orders_are_remembered_than_there_is_room_for() {
+fn limits_stored_idempotency_keys() {
     let mut cluster = Cluster::with_nodes(1);
     for key in 0..=ONCE_KEPT as u64 {
         cluster.apply(Command::Deploy { order: Box::new(order(vec![app("/web", 0)], Some(named(key, 1)))) }).unwrap();
     }
-    assert!(cluster.state.answered(named(0, 1)).is_none(), "the oldest is forgotten");
+    assert!(cluster.state.answered(named(0, 1)).is_none(), "the oldest is pruned");
     assert!(cluster.state.answered(named(1, 1)).is_some());
 }
 
 #[test]
-fn what_is_as_wanted_and_runs_so_is_done_at_once() {
+fn up_to_date_app_succeeds_immediately() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
@@ -71,13 +71,13 @@ fn what_is_as_wanted_and_runs_so_is_done_at_once() {
 }
 
 #[test]
-fn who_asks_for_what_is_under_way_is_given_that_deployment() {
+fn duplicate_request_joins_active_deployment() {
     let mut cluster = Cluster::with_nodes(1);
     let first = deploy(&mut cluster, order(vec![app("/web", 2)], None)).unwrap();
     let second = deploy(&mut cluster, order(vec![app("/web", 2)], Some(named(7, 7)))).unwrap();
     assert_eq!(second.deployment, first.deployment);
     assert_eq!(cluster.state.deployments().count(), 1);
-    // Beside another app it is not one deployment that tells how all ended.
+    // With another app added, no single deployment would cover the whole request.
     let both = deploy(&mut cluster, order(vec![app("/web", 2), app("/db", 1)], None));
     assert_eq!(both, Err(Rejected::Locked { deployments: vec![first.deployment.unwrap()] }));
     let mut forced = order(vec![app("/web", 2), app("/db", 1)], None);
@@ -90,7 +90,7 @@ fn who_asks_for_what_is_under_way_is_given_that_deployment() {
 }
 
 #[test]
-fn an_app_that_does_not_run_as_wanted_is_brought_there_again() {
+fn redeploying_failed_version_retries_it() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
@@ -101,7 +101,7 @@ fn an_app_that_does_not_run_as_wanted_is_brought_there_again() {
     cluster.wait(6_000);
     assert!(matches!(outcome(&cluster, &first), Some(Outcome::Failed { rolled_back_by: None, .. })));
 
-    // The same job runs again: that the version is wanted already is no success.
+    // The CI job runs again. The version already being desired does not count as success.
     bad.terms.rolls_back = Some(true);
     let again = deploy(&mut cluster, bad).unwrap();
     assert_eq!(outcome(&cluster, &again), None, "{}", cluster.picture("/web"));
@@ -112,11 +112,11 @@ fn an_app_that_does_not_run_as_wanted_is_brought_there_again() {
     };
     cluster.settle();
     assert_eq!(cluster.state.deployment(by).unwrap().outcome, Some(Outcome::Succeeded));
-    assert_eq!(cluster.app("/web").current.spec.run.image, "web:1", "what was good is back");
+    assert_eq!(cluster.app("/web").current.spec.run.image, "web:1", "the good version is restored");
 }
 
 #[test]
-fn versions_remember_who_asked_and_how_it_ended() {
+fn versions_record_provenance_and_outcome() {
     let mut cluster = Cluster::with_nodes(2);
     let ordered = |image_name: &str, sha: &str| {
         let git = Commit { sha: sha.to_owned(), ..Commit::default() };
@@ -138,5 +138,5 @@ fn versions_remember_who_asked_and_how_it_ended() {
     let expect = [("good", None), ("bad", Some(Failing::RolledBack)), ("", None)];
     assert_eq!(told, expect.map(|(sha, failed)| (sha.to_owned(), failed)));
     let app = cluster.app("/web");
-    assert!(app.arrivals.keys().eq(app.versions.keys()), "they are forgotten together");
+    assert!(app.arrivals.keys().eq(app.versions.keys()), "they are pruned together");
 }

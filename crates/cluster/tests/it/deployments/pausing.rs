@@ -1,10 +1,10 @@
-//! Deployments that are paused: nothing moves, and nothing is missing.
+//! Paused deployments make no progress but keep their instance count.
 
 use crate::support::{Cluster, app, id, image, upgrade};
 use cluster::scheduling::explain;
 use cluster::*;
 
-/// A cluster in which `/web` is updated from four old instances to four new ones, one at a time, and one is new.
+/// Returns a cluster that is updating four instances of `/web` one at a time, with one done.
 fn half_way() -> (Cluster, DeploymentId) {
     let mut cluster = Cluster::with_nodes(3);
     cluster.put(upgrade(app("/web", 4), 100, 0)).unwrap();
@@ -15,7 +15,7 @@ fn half_way() -> (Cluster, DeploymentId) {
     (cluster, applied.deployment.unwrap())
 }
 
-/// How many instances run each image, and how many of them are on their way out.
+/// Counts the instances of each image, excluding those that are stopping.
 fn images(cluster: &Cluster) -> Vec<(String, usize)> {
     let app = cluster.app("/web");
     let all = cluster.state.instances_of(app).filter(|it| it.is_wanted());
@@ -36,7 +36,7 @@ fn of(expect: &[(&str, usize)]) -> Vec<(String, usize)> {
 }
 
 #[test]
-fn a_paused_deployment_launches_and_stops_nothing_and_goes_on_where_it_was() {
+fn paused_deployment_changes_nothing_and_resumes() {
     let (mut cluster, deployment) = half_way();
     cluster.ask(Command::Pause { deployment }).unwrap();
     cluster.settle();
@@ -44,7 +44,7 @@ fn a_paused_deployment_launches_and_stops_nothing_and_goes_on_where_it_was() {
     cluster.settle();
     assert_eq!(images(&cluster), of(&[("web:1", 3), ("web:2", 1)]));
     let record = cluster.state.deployment(deployment).unwrap();
-    assert!(record.is_active() && record.due().is_none(), "its deadline stands still");
+    assert!(record.is_active() && record.due().is_none(), "its deadline is suspended");
     let told = explain::deployment(&cluster.state, record, Moment(cluster.now));
     assert!(told[0].starts_with("it was paused by the control plane at "), "{told:?}");
 
@@ -56,21 +56,21 @@ fn a_paused_deployment_launches_and_stops_nothing_and_goes_on_where_it_was() {
 }
 
 #[test]
-fn what_a_paused_deployment_reaches_is_noted_when_it_goes_on() {
+fn progress_during_pause_counts_after_resume() {
     let mut cluster = Cluster::with_nodes(3);
     let deployment = cluster.put(app("/web", 2)).unwrap().deployment.unwrap();
     cluster.ask(Command::Pause { deployment }).unwrap();
     cluster.obey(Health::Healthy);
     assert_eq!(cluster.picture("/web"), "2 new healthy");
     let steps = plan(&cluster.state, &mut Agenda::everything(&cluster.state), Moment(cluster.now)).steps;
-    assert_eq!(steps, [], "nobody would take them, and they would be proposed for ever");
+    assert_eq!(steps, [], "such steps would be rejected and proposed forever");
     cluster.ask(Command::Continue { deployment }).unwrap();
     cluster.settle();
     assert_eq!(cluster.state.deployment(deployment).unwrap().outcome, Some(Outcome::Succeeded));
 }
 
 #[test]
-fn what_ends_meanwhile_is_replaced_by_what_was_there_before() {
+fn crash_during_pause_is_replaced_with_old_version() {
     let (mut cluster, deployment) = half_way();
     cluster.ask(Command::Pause { deployment }).unwrap();
     cluster.settle();
@@ -82,7 +82,7 @@ fn what_ends_meanwhile_is_replaced_by_what_was_there_before() {
 }
 
 #[test]
-fn a_new_version_that_fails_while_it_is_paused_goes_no_further() {
+fn failing_new_version_does_not_spread_during_pause() {
     let (mut cluster, deployment) = half_way();
     cluster.ask(Command::Pause { deployment }).unwrap();
     cluster.settle();
@@ -90,7 +90,7 @@ fn a_new_version_that_fails_while_it_is_paused_goes_no_further() {
     cluster.crash(newest);
     cluster.wait(60_000);
     cluster.settle();
-    assert_eq!(images(&cluster), of(&[("web:1", 4)]), "four are there all the same");
+    assert_eq!(images(&cluster), of(&[("web:1", 4)]), "there are still four instances");
     cluster.ask(Command::Continue { deployment }).unwrap();
     cluster.wait(60_000);
     cluster.settle();
@@ -98,7 +98,7 @@ fn a_new_version_that_fails_while_it_is_paused_goes_no_further() {
 }
 
 #[test]
-fn a_new_app_keeps_what_it_has() {
+fn paused_new_app_keeps_its_instance_count() {
     let mut cluster = Cluster::with_nodes(1);
     // Two fit on the node.
     let mut spec = app("/web", 4);
@@ -108,18 +108,18 @@ fn a_new_app_keeps_what_it_has() {
     cluster.ask(Command::Pause { deployment }).unwrap();
     cluster.register("n2", &[]).unwrap();
     cluster.settle();
-    assert_eq!(cluster.wanted("/web").len(), 2, "there is room, and nobody uses it");
+    assert_eq!(cluster.wanted("/web").len(), 2, "the new capacity is not used");
     cluster.crash(cluster.wanted("/web")[0]);
     cluster.wait(60_000);
     cluster.settle();
-    assert_eq!(cluster.wanted("/web").len(), 2, "one has a successor");
+    assert_eq!(cluster.wanted("/web").len(), 2, "the crashed instance is replaced");
     cluster.ask(Command::Continue { deployment }).unwrap();
     cluster.settle();
     assert_eq!(cluster.wanted("/web").len(), 4);
 }
 
 #[test]
-fn an_app_that_is_deleted_stays_while_that_is_paused() {
+fn paused_deletion_keeps_the_app() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
@@ -135,7 +135,7 @@ fn an_app_that_is_deleted_stays_while_that_is_paused() {
 }
 
 #[test]
-fn a_paused_deployment_can_be_cancelled_rolled_back_and_overtaken() {
+fn paused_deployment_can_be_cancelled_rolled_back_or_superseded() {
     let (mut cluster, deployment) = half_way();
     cluster.ask(Command::Pause { deployment }).unwrap();
     cluster.ask(Command::Pause { deployment }).unwrap();
@@ -160,7 +160,7 @@ fn a_paused_deployment_can_be_cancelled_rolled_back_and_overtaken() {
 }
 
 #[test]
-fn steps_of_a_plan_from_before_the_pause_are_passed_over() {
+fn ignores_steps_planned_before_pause() {
     let (mut cluster, deployment) = half_way();
     // Its container is gone, and the next launch is due.
     for instance in cluster.state.instances().filter(|it| !it.is_wanted()).map(|it| it.id).collect::<Vec<_>>() {

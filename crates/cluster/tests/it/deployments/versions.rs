@@ -1,10 +1,10 @@
-//! History, snapshots, and what must stay the same for ever.
+//! Version history, snapshots and deterministic replay.
 
 use crate::support::{Cluster, app, id, image};
 use cluster::*;
 
 #[test]
-fn fifty_versions_are_kept_and_those_in_use() {
+fn keeps_fifty_versions_plus_those_in_use() {
     let mut cluster = Cluster::with_nodes(1);
     let mut slow = app("/web", 1);
     slow.policy.upgrade = UpgradeStrategy { min_health_ppm: 1_000_000, max_over_ppm: 0 };
@@ -26,7 +26,7 @@ fn scale(name: &str, instances: u32, expect: Expect) -> Command {
 }
 
 #[test]
-fn scaling_is_a_change_of_nothing_but_the_number() {
+fn scaling_equals_putting_a_new_count() {
     let [mut scaled, mut put] = [(); 2].map(|()| {
         let mut cluster = Cluster::with_nodes(2);
         cluster.put(app("/web", 1)).unwrap();
@@ -47,11 +47,11 @@ fn scaling_is_a_change_of_nothing_but_the_number() {
     assert_eq!(scaled.state.clone().indexed(), scaled.state);
     let versions = &scaled.app("/web").versions;
     let last: Vec<_> = versions.values().rev().take(2).collect();
-    assert!(last[0].spec.shares_all(&last[1].spec), "what stays is kept once");
+    assert!(last[0].spec.shares_all(&last[1].spec), "unchanged parts are shared");
 }
 
 #[test]
-fn only_what_is_there_and_as_expected_is_scaled() {
+fn scaling_checks_existence_and_version() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(app("/web", 1)).unwrap();
     cluster.settle();
@@ -66,7 +66,7 @@ fn only_what_is_there_and_as_expected_is_scaled() {
     cluster.apply(scale("/web", 2, Expect::Version(first))).unwrap();
     let apps = vec![Scaling { app: id("/web"), instances: 3, expect: Expect::Any }];
     let locked = Command::ScaleApps { apps, force: false };
-    assert!(matches!(cluster.apply(locked), Err(Rejected::Locked { .. })), "as every change");
+    assert!(matches!(cluster.apply(locked), Err(Rejected::Locked { .. })), "scaling waits for deployments like any change");
 }
 
 #[test]
@@ -85,18 +85,18 @@ fn versions_are_unique_even_within_a_millisecond() {
 }
 
 #[test]
-fn a_change_of_some_apps_is_answered_with_its_own_version() {
+fn partial_change_returns_the_new_version() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(app("/a", 1)).unwrap();
     cluster.put(app("/b", 1)).unwrap();
     cluster.settle();
     let apps = vec![(app("/a", 2), Expect::Any), (app("/b", 1), Expect::Any)];
     let applied = cluster.apply(Command::PutApps { apps, force: false }).unwrap();
-    assert_eq!(applied.version, Some(cluster.app("/a").current.version), "not that of the app that stays");
+    assert_eq!(applied.version, Some(cluster.app("/a").current.version), "not the unchanged app's version");
 }
 
 #[test]
-fn groups_are_known_as_they_were() {
+fn groups_can_be_read_at_earlier_versions() {
     let mut cluster = Cluster::with_nodes(1);
     let path = |text: &str| PathId::parse(text).unwrap();
     let put = |dependencies: Vec<PathId>| {
@@ -111,7 +111,7 @@ fn groups_are_known_as_they_were() {
 }
 
 #[test]
-fn a_thousand_ended_deployments_are_remembered() {
+fn keeps_a_thousand_finished_deployments() {
     let mut cluster = Cluster::with_nodes(1);
     for n in 0..1_100 {
         cluster.put(app("/web", n % 2)).unwrap();
@@ -120,7 +120,7 @@ fn a_thousand_ended_deployments_are_remembered() {
     assert_eq!(cluster.state.deployments().count(), 1_000);
 }
 
-/// Replaying a log gives the same state as a snapshot of it: nothing depends on what is not replicated.
+/// Replaying a whole log gives the same state as resuming from a snapshot.
 #[test]
 fn a_replayed_log_gives_the_same_state() {
     let entries: Vec<Command> = {
@@ -152,7 +152,7 @@ fn a_replayed_log_gives_the_same_state() {
 }
 
 #[test]
-fn an_app_is_in_no_version_of_the_tree_from_its_removal_on_also_while_it_goes() {
+fn app_leaves_the_tree_when_its_removal_starts() {
     let mut cluster = Cluster::with_nodes(1);
     let before = cluster.put(app("/g/a", 1)).unwrap().version.unwrap();
     cluster.settle();
@@ -166,7 +166,7 @@ fn an_app_is_in_no_version_of_the_tree_from_its_removal_on_also_while_it_goes() 
 }
 
 #[test]
-fn so_many_versions_of_a_group_are_kept_as_are_in_the_tree() {
+fn group_versions_are_pruned_with_the_tree() {
     let mut cluster = Cluster::with_nodes(1);
     let path = |text: &str| PathId::parse(text).unwrap();
     for n in 0..200 {
@@ -177,5 +177,5 @@ fn so_many_versions_of_a_group_are_kept_as_are_in_the_tree() {
     let group = cluster.state.group(&path("/g")).unwrap();
     assert!((50..=52).contains(&group.versions.len()), "{}", group.versions.len());
     let oldest = cluster.state.tree_versions().next().unwrap();
-    assert!(group.at(oldest).is_some(), "the oldest version of the tree is whole");
+    assert!(group.at(oldest).is_some(), "the oldest tree version is complete");
 }

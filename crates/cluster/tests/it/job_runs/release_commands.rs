@@ -42,7 +42,7 @@ pub(crate) fn deploy(cluster: &mut Cluster, apps: Vec<AppSpec>) -> Applied {
     applied
 }
 
-/// Ends the job's one instance with this exit code.
+/// Makes the job's only instance exit with this code.
 pub(crate) fn exit(cluster: &mut Cluster, job: &str, code: i64) {
     cluster.settle();
     let [instance] = cluster.wanted(job)[..] else { panic!("{job} has '{}'", cluster.picture(job)) };
@@ -138,7 +138,7 @@ fn previous_version_survives_crash_drain_scale_and_leader_change() {
 }
 
 #[test]
-fn every_way_to_ask_again_retries_the_release_command() {
+fn every_kind_of_retry_reruns_the_release_command() {
     let put = |spec| Command::PutApps { apps: vec![(spec, Expect::Any)], force: false };
     for (retry, app) in [
         (Command::Deploy { order: order(vec![web("shop:2"), worker("shop:2")]) }, "/shop/worker"),
@@ -186,7 +186,7 @@ fn rollback_runs_the_release_command_only_for_a_version_that_never_started() {
     assert_eq!((cluster.wanted("/shop/web"), n_runs(&cluster, JOB), cluster.is_deploying()), (before, 2, false));
 
     let rejected = cluster.ask(restart("/shop/worker"));
-    assert!(matches!(rejected, Err(Rejected::ReleaseCommand { .. })), "its image was never migrated for: {rejected:?}");
+    assert!(matches!(rejected, Err(Rejected::ReleaseCommand { .. })), "no migration ran for its image: {rejected:?}");
 
     cluster.ask(restore(failed)).unwrap();
     exit(&mut cluster, JOB, 1);

@@ -1,4 +1,4 @@
-//! Where instances go, and why they do not.
+//! Instance placement, and the reasons when it fails.
 
 use crate::support::{Cluster, MIB, app, constrained, node, port};
 use cluster::scheduling::explain;
@@ -7,7 +7,7 @@ use cluster::state::level;
 use cluster::*;
 use std::collections::BTreeMap;
 
-/// How many wanted instances of an app each node has.
+/// Counts an app's desired instances per node.
 fn spread(cluster: &Cluster, app: &str) -> BTreeMap<String, u32> {
     let mut nodes = BTreeMap::new();
     for it in cluster.wanted(app) {
@@ -26,7 +26,7 @@ fn instances_are_spread_over_nodes() {
 }
 
 #[test]
-fn constraints_hold() {
+fn enforces_constraints() {
     use Operator::{Cluster as Same, GroupBy, Is, Like, MaxPer, Unique, Unlike};
     let check = |constraint: (&str, Operator, Option<&str>), wanted: u32, expect: &[(&str, u32)]| {
         let mut cluster = Cluster::with_nodes(4);
@@ -41,7 +41,7 @@ fn constraints_hold() {
     check(("hostname", Like, Some("n[12]")), 4, &[("n1", 2), ("n2", 2)]);
     check(("hostname", Like, Some("n")), 4, &[]);
     check(("rack", Unlike, Some("a")), 3, &[("n2", 1), ("n4", 1), ("n5", 1)]);
-    // What nobody can read excludes every node: that it was to exclude one is all that is certain.
+    // An invalid pattern excludes every node, since it is unknown which ones it should exclude.
     check(("hostname", Like, Some("(")), 3, &[]);
     check(("hostname", Unlike, Some("(")), 3, &[]);
     check(("rack", Unlike, Some("\\w{100000}")), 3, &[]);
@@ -56,7 +56,7 @@ fn constraints_hold() {
 }
 
 #[test]
-fn a_pattern_that_cannot_be_read_is_the_reason_of_every_node() {
+fn invalid_pattern_is_reported_for_every_node() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(constrained(app("/web", 1), &[("rack", Operator::Unlike, Some("a(?=b)"))])).unwrap();
     let waits = explain::app(&cluster.state, cluster.app("/web"), Moment(cluster.now)).unwrap();
@@ -67,7 +67,7 @@ fn a_pattern_that_cannot_be_read_is_the_reason_of_every_node() {
 }
 
 #[test]
-fn all_nodes_that_decline_are_counted_and_some_are_named() {
+fn counts_all_rejecting_nodes_and_names_some() {
     let mut cluster = Cluster::with_nodes(50);
     let mut spec = app("/big", 1);
     spec.run.resources.cpu_milli = 64_000;
@@ -78,7 +78,7 @@ fn all_nodes_that_decline_are_counted_and_some_are_named() {
 }
 
 #[test]
-fn it_is_said_once_that_an_app_finds_no_place() {
+fn placement_failure_is_reported_once() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.ask(Command::Raise { level: level::LEVEL }).unwrap();
     let large = |memory: u64| {
@@ -86,7 +86,7 @@ fn it_is_said_once_that_an_app_finds_no_place() {
         spec.run.resources.memory_bytes = memory * MIB;
         spec
     };
-    // What is said of `/big` from here on: the plans one by one, as `ask` keeps no events.
+    // Applies each plan separately to collect the failure events, which `ask` discards.
     let said = |cluster: &mut Cluster, command: Command| {
         let mut events = cluster.apply(command).unwrap().events;
         loop {
@@ -106,10 +106,10 @@ fn it_is_said_once_that_an_app_finds_no_place() {
     assert_eq!(first.len(), 1, "{first:?}");
     assert!(first[0].starts_with("/big: 1 to launch; no node takes one: "), "{first:?}");
 
-    // Another node that is too small is no news of it, another definition is.
+    // Another small node causes no new event, but a new definition does.
     assert_eq!(said(&mut cluster, Command::Register { node: node("n3", &[]) }).count(), 0);
     assert_eq!(said(&mut cluster, put(large(10_000))).count(), 1);
-    // It has been whole in between.
+    // It is reported again after the app was healthy in between.
     assert_eq!(said(&mut cluster, put(large(100))).count(), 0);
     cluster.settle();
     assert_eq!(said(&mut cluster, put(large(10_000))).count(), 1);
@@ -121,20 +121,20 @@ fn patterns_are_compiled_once_for_all_versions_that_have_them() {
     let patterns = |cluster: &Cluster| format!("{:?}", cluster.app("/web").current.patterns);
     let spec = constrained(app("/web", 1), &[("rack", Operator::Like, Some("a|b"))]);
     cluster.apply(Command::PutApps { apps: vec![(spec.clone(), Expect::Any)], force: false }).unwrap();
-    assert_eq!(patterns(&cluster), "not compiled", "nobody has asked yet");
+    assert_eq!(patterns(&cluster), "not compiled", "patterns are compiled lazily");
     cluster.plan();
     cluster.settle();
     assert_eq!(patterns(&cluster), "compiled");
     let more = AppSpec { instances: 2, ..spec.clone() };
     cluster.apply(Command::PutApps { apps: vec![(more, Expect::Any)], force: false }).unwrap();
-    assert_eq!(patterns(&cluster), "compiled", "the next version has the same");
+    assert_eq!(patterns(&cluster), "compiled", "the next version shares them");
     let other = constrained(spec, &[("rack", Operator::Like, Some("b"))]);
     cluster.apply(Command::PutApps { apps: vec![(other, Expect::Any)], force: true }).unwrap();
     assert_eq!(patterns(&cluster), "not compiled");
 }
 
 #[test]
-fn an_out_of_date_instance_does_not_keep_its_successor_away() {
+fn outdated_instance_does_not_block_its_replacement() {
     let mut cluster = Cluster::with_nodes(2);
     let spec = constrained(app("/web", 2), &[("hostname", Operator::Unique, None)]);
     cluster.put(spec.clone()).unwrap();
@@ -144,7 +144,7 @@ fn an_out_of_date_instance_does_not_keep_its_successor_away() {
 }
 
 #[test]
-fn who_is_on_the_way_out_counts_where_a_value_bears_so_many_only() {
+fn stopping_instance_counts_toward_unique_and_max_per() {
     for (operator, value) in [(Operator::Unique, None), (Operator::MaxPer, Some("1"))] {
         let mut cluster = Cluster::with_nodes(1);
         cluster.put(constrained(app("/web", 1), &[("hostname", operator, value)])).unwrap();
@@ -158,14 +158,14 @@ fn who_is_on_the_way_out_counts_where_a_value_bears_so_many_only() {
 }
 
 #[test]
-fn resources_are_never_promised_twice() {
+fn never_overcommits_resources() {
     let mut cluster = Cluster::with_nodes(2);
     let mut spec = app("/big", 9);
     spec.run.resources = Resources { cpu_milli: 1_000, memory_bytes: 1_024 * MIB, disk_bytes: 0 };
     cluster.put(spec).unwrap();
     assert_eq!(cluster.wanted("/big").len(), 8, "two nodes of four cores");
     let waiting = explain::waiting(&cluster.state, Moment(cluster.now));
-    let [waiting] = &waiting[..] else { panic!("one app waits") };
+    let [waiting] = &waiting[..] else { panic!("expected one waiting app") };
     assert_eq!((waiting.count, waiting.nodes.len()), (1, 2));
     assert_eq!(waiting.nodes[0].1, Reason::InsufficientCpus);
     assert_eq!(waiting.nodes[0].2, "needs 1.000 cpus, 0.000 are free");
@@ -173,7 +173,7 @@ fn resources_are_never_promised_twice() {
     assert_eq!(declined, [(0, 2), (0, 2), (0, 2), (0, 2), (2, 2), (0, 0), (0, 0), (0, 0)], "the funnel adds up");
 
     cluster.register("n3", &[]).unwrap();
-    assert_eq!(cluster.wanted("/big").len(), 9, "room came, the app was waiting for it");
+    assert_eq!(cluster.wanted("/big").len(), 9, "the waiting app uses the new capacity");
 }
 
 #[test]
@@ -193,15 +193,15 @@ fn host_ports_are_exclusive_until_the_container_is_gone() {
     assert_eq!(waits.nodes[0].2, format!("host port 8080 is held by instance {}", first.id));
 
     cluster.ask(Command::RemoveApp { app: crate::support::id("/web"), force: false }).unwrap();
-    assert_eq!(cluster.picture("/other"), "", "stopping is not gone");
+    assert_eq!(cluster.picture("/other"), "", "a stopping instance still holds the port");
     cluster.obey(Health::Healthy);
     assert_eq!(cluster.picture("/other"), "1 new staging");
     let second = cluster.state.instance(cluster.wanted("/other")[0]).unwrap();
-    assert_eq!(second.ports, [8080, 31_001], "a freed port rests");
+    assert_eq!(second.ports, [8080, 31_001], "a freed port is not reused right away");
 }
 
 #[test]
-fn tcp_and_udp_of_one_number_have_a_holder_each() {
+fn tcp_and_udp_ports_are_held_separately() {
     let mut cluster = Cluster::with_nodes(1);
     let dns = |id: &str, protocols: &[Protocol]| {
         let mut spec = app(id, 1);
@@ -220,16 +220,16 @@ fn tcp_and_udp_of_one_number_have_a_holder_each() {
     assert_eq!(waits.nodes[0].1, Reason::InsufficientPorts);
 
     for id in ["/tcp", "/udp"] {
-        assert!(cluster.picture("/both").is_empty() && cluster.picture("/pair").is_empty(), "half of it is free");
+        assert!(cluster.picture("/both").is_empty() && cluster.picture("/pair").is_empty(), "only one protocol is free");
         cluster.ask(Command::RemoveApp { app: crate::support::id(id), force: false }).unwrap();
         cluster.obey(Health::Healthy);
     }
     cluster.settle();
-    assert_eq!(pictures(&cluster).iter().filter(|it| **it).count(), 1, "one of the two that are left has both");
+    assert_eq!(pictures(&cluster).iter().filter(|it| **it).count(), 1, "one of the two remaining apps has both");
 }
 
 #[test]
-fn a_role_is_an_attribute_and_a_grant_is_the_nodes() {
+fn placement_checks_node_roles_and_allowed_parameters() {
     let mut cluster = Cluster::with_nodes(1);
     let mut spec = app("/web", 1);
     spec.policy.role = "edge".into();
@@ -258,7 +258,7 @@ fn a_role_is_an_attribute_and_a_grant_is_the_nodes() {
 }
 
 #[test]
-fn a_container_name_is_had_by_one_instance_of_a_node_and_the_next_one_says_what_it_waits_for() {
+fn named_container_runs_once_per_node() {
     let mut cluster = Cluster::with_nodes(0);
     let allowing = |name: &str| {
         let mut node = crate::support::node(name, &[]);
@@ -285,7 +285,7 @@ fn a_container_name_is_had_by_one_instance_of_a_node_and_the_next_one_says_what_
     assert_eq!(nodes(&cluster), ["n1", "n2", "n3"]);
     cluster.settle();
 
-    // Another version has the same name, and waits until the old one is gone; one of another name does not.
+    // A new version with the same name waits until the old one is gone; one with another name does not.
     spec.run.image = "web:2".into();
     spec.policy.upgrade = UpgradeStrategy { min_health_ppm: 1_000_000, max_over_ppm: 1_000_000 };
     cluster.put(spec.clone()).unwrap();
@@ -302,7 +302,7 @@ fn a_container_name_is_had_by_one_instance_of_a_node_and_the_next_one_says_what_
 }
 
 #[test]
-fn drawn_ports_run_out_and_come_back() {
+fn dynamic_ports_can_be_exhausted() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(app("/web", 12)).unwrap();
     assert_eq!(cluster.wanted("/web").len(), 10, "the node offers ten ports");
@@ -314,7 +314,7 @@ fn drawn_ports_run_out_and_come_back() {
 }
 
 #[test]
-fn a_step_that_came_too_late_is_passed_over() {
+fn ignores_stale_steps() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(app("/web", 1)).unwrap();
     cluster.settle();
@@ -332,7 +332,7 @@ fn a_step_that_came_too_late_is_passed_over() {
             Step::Launch { app: app_id.clone(), version, node: node.clone(), ports: vec![], reservation: None },
         ),
         (
-            "a foreign port",
+            "a port outside the range",
             Step::Launch { app: app_id.clone(), version, node: node.clone(), ports: vec![80], reservation: None },
         ),
         (
@@ -373,7 +373,7 @@ fn service_ports_are_unique_kept_and_freed() {
     assert_eq!(service_ports(&cluster, "/one"), [10_000]);
     assert_eq!(service_ports(&cluster, "/two"), [10_001, 10_002]);
     cluster.put(crate::support::image(two, "web:2")).unwrap();
-    assert_eq!(service_ports(&cluster, "/two"), [10_001, 10_002], "kept over an update");
+    assert_eq!(service_ports(&cluster, "/two"), [10_001, 10_002], "kept across an update");
 }
 
 #[test]
@@ -394,7 +394,7 @@ fn an_app_that_keeps_its_service_ports_needs_no_new_ones() {
 }
 
 #[test]
-fn a_service_port_that_is_given_is_not_chosen_for_another_port_of_the_app() {
+fn explicit_service_port_is_not_assigned_twice() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(app("/web", 0)).unwrap();
     let mut two = app("/web", 0);
@@ -405,7 +405,7 @@ fn a_service_port_that_is_given_is_not_chosen_for_another_port_of_the_app() {
 }
 
 #[test]
-fn the_range_of_service_ports_is_a_setting_and_none_is_counted_twice() {
+fn service_port_range_is_configurable() {
     let mut cluster = Cluster::with_nodes(1);
     let chosen = |cluster: &Cluster, id: &str| cluster.app(id).current.spec.run.ports[0].service_port;
     cluster.put(app("/old", 0)).unwrap();
@@ -419,8 +419,8 @@ fn the_range_of_service_ports_is_a_setting_and_none_is_counted_twice() {
         assert_eq!(chosen(&cluster, id), expect);
     }
     assert_eq!(cluster.put(app("/c", 0)), Err(Rejected::NoServicePort));
-    assert_eq!(chosen(&cluster, "/old"), 10_000, "what was chosen stays");
-    // What a member reads of a snapshot counts as what the others have counted all along.
+    assert_eq!(chosen(&cluster, "/old"), 10_000, "assigned ports are kept");
+    // The count rebuilt from a snapshot matches the incremental one.
     cluster.state = cluster.state.clone().indexed();
     assert_eq!(cluster.put(app("/c", 0)), Err(Rejected::NoServicePort));
     cluster.ask(Command::RemoveApp { app: crate::support::id("/a"), force: false }).unwrap();

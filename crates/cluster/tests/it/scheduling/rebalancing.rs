@@ -1,4 +1,4 @@
-//! Nodes that are filled again because somebody asks for it.
+//! Rebalancing instances on request.
 
 use crate::support::*;
 use cluster::apply::Bond;
@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 fn foreseen(cluster: &Cluster) -> Rebalancing {
     let before = cluster.state.clone();
     let seen = rebalance(&cluster.state, Moment(cluster.now));
-    assert_eq!(cluster.state, before, "nothing changes");
+    assert_eq!(cluster.state, before, "the dry run changes nothing");
     seen
 }
 
@@ -19,13 +19,13 @@ fn tell(cluster: &mut Cluster, seen: &Rebalancing) -> Result<Applied, Rejected> 
     cluster.ask_as("anna", Command::Move { instances })
 }
 
-/// So many MiB of the 8192 that a node has.
+/// Sets the memory per instance. A node has 8192 MiB.
 fn sized(mut spec: AppSpec, mib: u64) -> AppSpec {
     spec.run.resources = Resources { cpu_milli: 10, memory_bytes: mib * MIB, disk_bytes: 0 };
     spec
 }
 
-/// How many instances that shall run are on each node, app by app.
+/// Counts the desired instances per app and node.
 fn places(cluster: &Cluster) -> BTreeMap<(String, String), i64> {
     let mut places = BTreeMap::new();
     for it in cluster.state.instances().filter(|it| it.is_wanted()) {
@@ -39,7 +39,7 @@ fn lose(cluster: &mut Cluster, node: &str) {
     cluster.settle();
 }
 
-/// One agent after the other does one thing that is asked of it.
+/// Completes pending agent actions one at a time, calling `look` after each.
 fn step_by_step(cluster: &mut Cluster, mut look: impl FnMut(&Cluster)) {
     let is_due = |it: &&std::sync::Arc<Instance>| it.goal != Goal::Run || it.condition == Condition::Staging;
     look(cluster);
@@ -58,19 +58,19 @@ fn step_by_step(cluster: &mut Cluster, mut look: impl FnMut(&Cluster)) {
 }
 
 #[test]
-fn a_node_that_comes_back_empty_is_filled_as_it_was_said_and_no_app_falls_below_its_floor() {
+fn refills_returned_node_as_planned_without_losing_capacity() {
     let mut cluster = Cluster::with_nodes(3);
     let apps = [("/web", 8, 400), ("/api", 3, 300), ("/jobs", 2, 600), ("/one", 1, 500)];
     for (name, n, mib) in apps {
         cluster.put(sized(app(name, n), mib)).unwrap();
     }
     cluster.settle();
-    assert_eq!(foreseen(&cluster), Rebalancing::default(), "what is even stays");
+    assert_eq!(foreseen(&cluster), Rebalancing::default(), "a balanced cluster needs no moves");
     lose(&mut cluster, "n3");
     cluster.register("n3", &[("rack", "a")]).unwrap();
     cluster.settle();
     let before = places(&cluster);
-    assert!(before.keys().all(|it| it.1 != "n3"), "nothing moves by itself: {before:?}");
+    assert!(before.keys().all(|it| it.1 != "n3"), "nothing moves automatically: {before:?}");
 
     let seen = foreseen(&cluster);
     assert!((3..=6).contains(&seen.moves.len()), "few moves: {seen:?}");
@@ -92,13 +92,13 @@ fn a_node_that_comes_back_empty_is_filled_as_it_was_said_and_no_app_falls_below_
             assert!(serving >= n as usize && all.len() <= 2 * n as usize, "{}", cluster.picture(name));
         }
     });
-    assert_eq!(places(&cluster), said, "they go where it was said");
+    assert_eq!(places(&cluster), said, "they move where the dry run predicted");
     assert_eq!((cluster.state.moving().count(), cluster.is_deploying()), (0, false));
-    assert_eq!(foreseen(&cluster), Rebalancing::default(), "once is enough");
+    assert_eq!(foreseen(&cluster), Rebalancing::default(), "one pass is enough");
 }
 
 #[test]
-fn what_is_bound_stays_with_its_reason() {
+fn unmovable_instances_stay_with_reason() {
     let mut cluster = Cluster::with_nodes(1);
     let volume = PersistentVolume { container_path: "data".to_owned(), size_mib: 100, mode: VolumeMode::Rw };
     let mut db = sized(app("/db", 1), 1_000);
@@ -122,7 +122,7 @@ fn what_is_bound_stays_with_its_reason() {
     assert!(matches!(why("/held"), Some(Why::Bound(Bond::Lock(it))) if it.owner == "anna"), "{seen:?}");
     assert!(matches!(why("/here"), Some(Why::Refused(_, it)) if it.contains("hostname:LIKE:n1")), "{seen:?}");
     assert_eq!(seen.stays.len(), 4, "{seen:?}");
-    // Whoever asks for more gets no more.
+    // Requesting more moves has no further effect.
     let all = cluster.state.instances().map(|it| it.id).collect();
     cluster.ask(Command::Move { instances: all }).unwrap();
     cluster.settle();
@@ -131,7 +131,7 @@ fn what_is_bound_stays_with_its_reason() {
 }
 
 #[test]
-fn who_was_told_to_move_stays_once_that_has_lost_its_sense() {
+fn pending_move_is_dropped_when_obsolete() {
     let filled = || {
         let mut cluster = Cluster::with_nodes(1);
         cluster.put(sized(app("/web", 4), 1_000)).unwrap();
@@ -157,7 +157,7 @@ fn who_was_told_to_move_stays_once_that_has_lost_its_sense() {
     assert_eq!((places(&cluster), cluster.state.moving().count()), (at_home, 0), "the other node is gone");
     cluster.register("n2", &[("rack", "b")]).unwrap();
     cluster.settle();
-    assert!(places(&cluster).keys().all(|it| it.1 == "n1"), "nobody moves later");
+    assert!(places(&cluster).keys().all(|it| it.1 == "n1"), "nothing moves later");
 
     let (mut cluster, seen) = filled();
     tell(&mut cluster, &seen).unwrap();

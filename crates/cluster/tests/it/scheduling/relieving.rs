@@ -1,4 +1,4 @@
-//! Instances of several apps that fail their health checks at once.
+//! Throttled replacement when several apps fail their health checks together.
 
 use crate::support::*;
 use cluster::scheduling::explain;
@@ -6,7 +6,7 @@ use cluster::scheduling::relief::PAUSE_MS;
 use cluster::*;
 use model::protocol::Seen;
 
-/// Agents see how instances are.
+/// Reports this health for the instances.
 fn see(cluster: &mut Cluster, instances: &[InstanceId], health: Health) {
     let alive = health == Health::Healthy;
     let cause = (!alive).then(|| "timed out".to_owned());
@@ -17,14 +17,14 @@ fn see(cluster: &mut Cluster, instances: &[InstanceId], health: Health) {
     }
 }
 
-/// Those that run and shall, and how many are on their way out.
+/// Returns the desired instances and the number that are stopping.
 fn there(cluster: &Cluster) -> (Vec<InstanceId>, usize) {
     let run = cluster.state.instances().filter(|it| it.is_wanted()).map(|it| it.id).collect();
     (run, cluster.state.instances().filter(|it| it.goal != Goal::Run).count())
 }
 
 #[test]
-fn a_machine_that_is_out_of_breath_is_relieved_and_not_replaced() {
+fn throttles_replacements_on_overloaded_node() {
     let mut cluster = Cluster::with_nodes(1);
     for n in 0..5 {
         cluster.put(app(&format!("/a{n}"), 2)).unwrap();
@@ -32,7 +32,7 @@ fn a_machine_that_is_out_of_breath_is_relieved_and_not_replaced() {
     cluster.settle();
     let (all, _) = there(&cluster);
     assert_eq!(all.len(), 10);
-    // A few that fail do so each for itself.
+    // A few failures are treated as unrelated.
     see(&mut cluster, &all[..4], Health::Failed);
     assert_eq!(there(&cluster).1, 4);
     cluster.settle();
@@ -43,17 +43,17 @@ fn a_machine_that_is_out_of_breath_is_relieved_and_not_replaced() {
     assert_eq!(all.len(), 10);
     see(&mut cluster, &all, Health::Unhealthy);
     see(&mut cluster, &all, Health::Failed);
-    assert_eq!(there(&cluster).1, 1, "one goes");
+    assert_eq!(there(&cluster).1, 1, "only one is stopped");
     let left = cluster.state.instance(there(&cluster).0[0]).unwrap().clone();
     let why = explain::instance(&cluster.state, cluster.app(left.app.as_str()), &left, Moment(cluster.now)).unwrap();
-    let told = "9 of 9 instances on n1 fail at once, of 5 apps, and are replaced a few at a time: timed out";
+    let told = "9 of 9 instances on n1 are failing across 5 apps, so they are replaced a few at a time: timed out";
     assert_eq!(why, format!("fail their health checks; {told}"));
     cluster.wait(PAUSE_MS / 2);
     assert_eq!(there(&cluster).1, 1);
     cluster.wait(PAUSE_MS / 2);
     assert_eq!(there(&cluster).1, 2, "then the next one");
 
-    // Who answers again stays; the few that do not are replaced.
+    // Instances that recover stay; the few others are replaced.
     let left = there(&cluster).0;
     let failed: Vec<_> =
         left.iter().copied().filter(|it| cluster.state.instance(*it).unwrap().health == Health::Failed).collect();
@@ -63,11 +63,11 @@ fn a_machine_that_is_out_of_breath_is_relieved_and_not_replaced() {
     assert_eq!(there(&cluster).1, 3);
     cluster.wait(PAUSE_MS);
     let (run, _) = there(&cluster);
-    assert!(well.iter().all(|it| run.contains(it)) && !ill.iter().any(|it| run.contains(it)), "four are few");
+    assert!(well.iter().all(|it| run.contains(it)) && !ill.iter().any(|it| run.contains(it)), "four failures are below the threshold");
 }
 
 #[test]
-fn an_app_that_is_broken_is_replaced_at_once() {
+fn single_broken_app_is_not_throttled() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(app("/broken", 8)).unwrap();
     cluster.put(app("/well", 2)).unwrap();

@@ -1,4 +1,4 @@
-//! What would help an app that waits: each suggestion is applied, and places what was missing.
+//! Placement suggestions. Each is applied to check that it places the missing instances.
 
 use crate::support::{Cluster, MIB, app, constrained, port, upgrade};
 use cluster::dry_run::remedy::{self, Fix, Remedy};
@@ -15,7 +15,7 @@ fn large(name: &str, instances: u32, mib: u64) -> AppSpec {
     spec
 }
 
-/// Applies each suggestion to a copy of the cluster: all that is wanted comes to run. Returns what was suggested.
+/// Applies each suggestion to a fresh cluster and asserts that all instances run. Returns the suggestions.
 #[track_caller]
 fn applied(mut make: impl FnMut() -> Cluster, name: &str) -> Vec<Vec<Fix>> {
     let n = of(&make(), name).len();
@@ -33,7 +33,7 @@ fn applied(mut make: impl FnMut() -> Cluster, name: &str) -> Vec<Vec<Fix>> {
 }
 
 #[test]
-fn what_is_too_large_is_suggested_as_large_as_it_fits() {
+fn suggests_largest_size_that_fits() {
     // Nodes have 8 GiB.
     let make = || {
         let mut cluster = Cluster::with_nodes(2);
@@ -56,7 +56,7 @@ fn what_is_too_large_is_suggested_as_large_as_it_fits() {
 }
 
 #[test]
-fn where_some_run_fewer_may_do() {
+fn suggests_fewer_instances_when_some_run() {
     let make = || {
         let mut cluster = Cluster::with_nodes(2);
         cluster.put(large("/web", 3, 6_000)).unwrap();
@@ -65,7 +65,7 @@ fn where_some_run_fewer_may_do() {
     };
     let found = applied(make, "/web");
     assert!(found.contains(&vec![Fix::Instances(2, 3)]), "{found:?}");
-    // What runs holds its room until others serve: only an update that may end some first can make them smaller.
+    // Running instances keep their capacity, so shrinking them needs an update that may stop some first.
     let make = || {
         let mut cluster = Cluster::with_nodes(2);
         cluster.put(upgrade(large("/web", 3, 6_000), 33, 0)).unwrap();
@@ -77,7 +77,7 @@ fn where_some_run_fewer_may_do() {
 }
 
 #[test]
-fn rules_and_ports_that_are_in_the_way_are_named() {
+fn suggests_removing_blocking_constraints_and_ports() {
     let gpu = || {
         let mut cluster = Cluster::with_nodes(2);
         cluster.put(constrained(app("/web", 1), &[("gpu", Operator::Is, Some("yes"))])).unwrap();
@@ -113,7 +113,7 @@ fn rules_and_ports_that_are_in_the_way_are_named() {
 }
 
 #[test]
-fn what_lacks_several_things_is_given_up_in_all_of_them() {
+fn combines_fixes_for_several_shortfalls() {
     let make = || {
         let mut cluster = Cluster::with_nodes(1);
         let mut spec = constrained(large("/web", 1, 10_000), &[("gpu", Operator::Is, Some("yes"))]);
@@ -121,7 +121,7 @@ fn what_lacks_several_things_is_given_up_in_all_of_them() {
         cluster.put(spec).unwrap();
         cluster
     };
-    let [fixes] = &applied(make, "/web")[..] else { panic!("one way alone leads there") };
+    let [fixes] = &applied(make, "/web")[..] else { panic!("expected exactly one suggestion") };
     assert!(
         fixes.contains(&Fix::Cpus(4_000, 6_000)) && fixes.contains(&Fix::Memory(8_192 * MIB, 10_000 * MIB)),
         "{fixes:?}"
@@ -130,7 +130,7 @@ fn what_lacks_several_things_is_given_up_in_all_of_them() {
 }
 
 #[test]
-fn where_no_definition_would_help_none_is_suggested() {
+fn suggests_nothing_when_no_change_helps() {
     let mut alone = Cluster::with_nodes(0);
     alone.put(app("/web", 1)).unwrap();
     assert_eq!(of(&alone, "/web"), []);
@@ -141,9 +141,9 @@ fn where_no_definition_would_help_none_is_suggested() {
     assert_eq!(of(&lost, "/web"), []);
     let mut tiny = Cluster::with_nodes(1);
     tiny.put(large("/web", 1, 1_000_000)).unwrap();
-    assert_eq!(of(&tiny, "/web"), [], "what runs in so little of it is another app");
+    assert_eq!(of(&tiny, "/web"), [], "the reduction would be too large");
     let mut well = Cluster::with_nodes(1);
     well.put(app("/web", 1)).unwrap();
     well.settle();
-    assert_eq!(of(&well, "/web"), [], "it misses nothing");
+    assert_eq!(of(&well, "/web"), [], "no instances are missing");
 }

@@ -1,4 +1,4 @@
-//! How an app is, in one word: each word forced, and what is said beside it.
+//! Each app status and its reason.
 
 use crate::support::{Cluster, MIB, app, id, image};
 use cluster::scheduling::explain;
@@ -10,7 +10,7 @@ fn of(cluster: &Cluster, name: &str) -> Status {
     status::of(&cluster.state, cluster.app(name), Moment(cluster.now))
 }
 
-/// The word, and the reason behind it.
+/// Returns the status followed by its reason.
 fn said(cluster: &Cluster, name: &str) -> String {
     let Status { word, reason, .. } = of(cluster, name);
     format!("{} {reason}", word.name()).trim_end().to_owned()
@@ -25,7 +25,7 @@ fn not_started(message: &str) -> Seen {
 }
 
 #[test]
-fn an_app_that_lives_is_deploying_then_running_and_again_when_it_is_changed() {
+fn healthy_app_alternates_between_deploying_and_running() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 2)).unwrap();
     let accepted = cluster.app("/web").current.version;
@@ -33,7 +33,7 @@ fn an_app_that_lives_is_deploying_then_running_and_again_when_it_is_changed() {
     cluster.settle();
     let since = of(&cluster, "/web").since;
     assert_eq!(said(&cluster, "/web"), "running");
-    assert!(since > accepted, "since all of them serve");
+    assert!(since > accepted, "it dates from when all instances became healthy");
     cluster.wait(60_000);
     assert_eq!(of(&cluster, "/web").since, since);
     cluster.put(image(app("/web", 2), "web:2")).unwrap();
@@ -47,13 +47,13 @@ fn an_app_that_lives_is_deploying_then_running_and_again_when_it_is_changed() {
     cluster.settle();
     assert_eq!(said(&cluster, "/web"), "running");
     cluster.put(image(app("/web", 0), "web:2")).unwrap();
-    assert_eq!(said(&cluster, "/web"), "deploying stops");
+    assert_eq!(said(&cluster, "/web"), "deploying stopping");
     cluster.settle();
     assert_eq!(said(&cluster, "/web"), "suspended");
 }
 
 #[test]
-fn what_no_node_takes_waits_for_what_most_of_them_lack() {
+fn unplaceable_app_waits_with_most_common_reason() {
     let mut cluster = Cluster::with_nodes(3);
     let mut large = app("/large", 1);
     large.run.resources.memory_bytes = 16_384 * MIB;
@@ -63,7 +63,7 @@ fn what_no_node_takes_waits_for_what_most_of_them_lack() {
     cluster.wait(300_000);
     assert_eq!(of(&cluster, "/large").since, accepted);
     let queued = explain::app(&cluster.state, cluster.app("/large"), Moment(cluster.now)).unwrap();
-    assert_eq!((queued.since, queued.count), (accepted, 1), "the queue says the same");
+    assert_eq!((queued.since, queued.count), (accepted, 1), "the queue agrees");
 
     let mut alone = Cluster::with_nodes(0);
     alone.put(app("/web", 1)).unwrap();
@@ -71,7 +71,7 @@ fn what_no_node_takes_waits_for_what_most_of_them_lack() {
 }
 
 #[test]
-fn an_app_that_crashes_again_and_again_is_one_long_loop() {
+fn repeated_crashes_are_one_crash_loop() {
     let mut cluster = Cluster::with_nodes(1);
     let mut spec = app("/web", 1);
     spec.policy.health_checks.clear();
@@ -79,7 +79,7 @@ fn an_app_that_crashes_again_and_again_is_one_long_loop() {
     let mut first = None;
     for n in 1..=6 {
         cluster.obey(Health::Unknown);
-        // For a moment it serves.
+        // It is briefly healthy.
         cluster.wait(100);
         let word = of(&cluster, "/web").word;
         assert_eq!(word == Word::CrashLooping, n > 2, "try {n}: {word:?}");
@@ -95,21 +95,21 @@ fn an_app_that_crashes_again_and_again_is_one_long_loop() {
         }
     }
     cluster.obey(Health::Unknown);
-    assert_eq!(of(&cluster, "/web").word, Word::CrashLooping, "it may end at once again");
+    assert_eq!(of(&cluster, "/web").word, Word::CrashLooping, "it may still crash again");
     cluster.wait(5_000);
     let Status { word, restarts, next_retry, .. } = of(&cluster, "/web");
     assert_eq!((word, restarts, next_retry), (Word::Running, 6, None));
     cluster.put(image(app("/web", 1), "web:2")).unwrap();
-    assert_eq!(of(&cluster, "/web").restarts, 0, "another definition has not failed yet");
+    assert_eq!(of(&cluster, "/web").restarts, 0, "a new definition resets the count");
 }
 
 #[test]
-fn one_crash_among_many_is_no_loop() {
+fn simultaneous_crashes_are_not_a_loop() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 10)).unwrap();
     cluster.settle();
     cluster.wait(600_000);
-    // As when a machine starts anew: all that it has ends at once.
+    // As in a reboot, all instances exit together.
     for it in cluster.wanted("/web") {
         cluster.crash(it);
         assert!(said(&cluster, "/web").starts_with("degraded"), "{}", said(&cluster, "/web"));
@@ -120,7 +120,7 @@ fn one_crash_among_many_is_no_loop() {
 }
 
 #[test]
-fn what_cannot_be_started_is_delayed_until_it_starts() {
+fn start_failure_is_delayed_until_it_starts() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(app("/web", 1)).unwrap();
     for n in 1..4 {
@@ -130,7 +130,7 @@ fn what_cannot_be_started_is_delayed_until_it_starts() {
         while cluster.wanted("/web").is_empty() {
             cluster.wait(100);
         }
-        assert_eq!((said(&cluster, "/web"), of(&cluster, "/web").restarts), ("delayed image".to_owned(), n), "a try");
+        assert_eq!((said(&cluster, "/web"), of(&cluster, "/web").restarts), ("delayed image".to_owned(), n), "during a retry");
     }
     cluster.settle();
     cluster.wait(5_000);
@@ -138,7 +138,7 @@ fn what_cannot_be_started_is_delayed_until_it_starts() {
 }
 
 #[test]
-fn what_is_there_and_does_not_serve_is_degraded() {
+fn unhealthy_instance_degrades_the_app() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 3)).unwrap();
     cluster.settle();
@@ -149,7 +149,7 @@ fn what_is_there_and_does_not_serve_is_degraded() {
 }
 
 #[test]
-fn what_waits_for_a_lost_node_is_lost() {
+fn app_waiting_for_lost_node_is_lost() {
     let mut cluster = Cluster::with_nodes(2);
     let mut spec = app("/web", 2);
     spec.policy.unreachable = Unreachable::Disabled;
@@ -167,20 +167,20 @@ fn what_waits_for_a_lost_node_is_lost() {
 }
 
 #[test]
-fn an_app_whose_turn_has_not_come_is_deploying() {
+fn app_waiting_for_its_turn_is_deploying() {
     let mut cluster = Cluster::with_nodes(1);
     let mut web = app("/web", 1);
     web.policy.dependencies = vec![PathId::from(&id("/db"))];
     let apps = vec![(app("/db", 1), Expect::Any), (web, Expect::Any)];
     cluster.ask(Command::PutApps { apps, force: false }).unwrap();
-    assert_eq!(said(&cluster, "/web"), "deploying others come first");
+    assert_eq!(said(&cluster, "/web"), "deploying waiting for its turn");
     cluster.ask(Command::RemoveApp { app: id("/web"), force: true }).unwrap();
     cluster.settle();
     assert_eq!(said(&cluster, "/db"), "running");
 }
 
 #[test]
-fn the_table_for_people_is_the_one_that_decides() {
+fn documented_table_matches_rules() {
     let text = include_str!("../../../../../docs/status.md");
     let rows: Vec<&str> = text.lines().filter(|it| it.starts_with("| `")).collect();
     let rules = RULES.iter().map(|it| format!("| `{}` | {} |", it.word.name(), it.holds_while));

@@ -1,4 +1,4 @@
-//! Instances with persistent volumes: they come back to where their data is.
+//! Instances with persistent volumes return to their data.
 
 use crate::support::*;
 use cluster::scheduling::explain;
@@ -27,7 +27,7 @@ fn places(cluster: &Cluster) -> Vec<(InstanceId, NodeId)> {
 }
 
 #[test]
-fn an_instance_comes_back_to_its_volumes_over_restart_update_and_crash() {
+fn keeps_volumes_across_restart_update_and_crash() {
     let mut cluster = Cluster::with_nodes(3);
     cluster.put(resident(2)).unwrap();
     cluster.settle();
@@ -35,21 +35,21 @@ fn an_instance_comes_back_to_its_volumes_over_restart_update_and_crash() {
     assert_eq!(before.len(), 2);
     cluster.put(image(resident(2), "db:2")).unwrap();
     cluster.settle();
-    assert_eq!(places(&cluster), before, "over an update");
+    assert_eq!(places(&cluster), before, "across an update");
     cluster.ask(Command::RestartApp { app: id("/db"), force: false }).unwrap();
     cluster.settle();
-    assert_eq!(places(&cluster), before, "over a restart");
+    assert_eq!(places(&cluster), before, "across a restart");
     let victim = cluster.wanted("/db")[0];
     cluster.crash(victim);
     cluster.wait(60_000);
     cluster.settle();
     cluster.wait(60_000);
     cluster.settle();
-    assert_eq!(places(&cluster), before, "over a crash");
+    assert_eq!(places(&cluster), before, "across a crash");
 }
 
 #[test]
-fn never_more_than_wanted_run_and_no_volume_has_two_holders() {
+fn never_exceeds_desired_count_or_shares_a_volume() {
     let mut cluster = Cluster::with_nodes(3);
     cluster.put(resident(3)).unwrap();
     cluster.settle();
@@ -67,7 +67,7 @@ fn never_more_than_wanted_run_and_no_volume_has_two_holders() {
 }
 
 #[test]
-fn scaling_down_keeps_the_data_and_scaling_up_takes_it_again() {
+fn scaling_down_keeps_data_and_scaling_up_reuses_it() {
     let mut cluster = Cluster::with_nodes(3);
     cluster.put(resident(3)).unwrap();
     cluster.settle();
@@ -81,7 +81,7 @@ fn scaling_down_keeps_the_data_and_scaling_up_takes_it_again() {
 }
 
 #[test]
-fn a_lost_node_keeps_its_residents_and_says_why_nothing_starts_elsewhere() {
+fn resident_waits_for_its_node_with_a_reason() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(resident(1)).unwrap();
     cluster.settle();
@@ -104,7 +104,7 @@ fn a_lost_node_keeps_its_residents_and_says_why_nothing_starts_elsewhere() {
 }
 
 #[test]
-fn volumes_are_destroyed_only_when_asked_for_and_only_when_nobody_has_them() {
+fn destroys_volumes_only_on_request_and_when_unused() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(resident(1)).unwrap();
     cluster.settle();
@@ -115,23 +115,23 @@ fn volumes_are_destroyed_only_when_asked_for_and_only_when_nobody_has_them() {
     let wipe = Command::Kill { instances: vec![victim], scale: false, force: false, wipe: true };
     cluster.ask(wipe).unwrap();
     let doomed = |cluster: &Cluster| cluster.state.doomed_on(cluster.state.node(&home).unwrap()).collect::<Vec<_>>();
-    assert!(doomed(&cluster).is_empty(), "its holder is still there");
+    assert!(doomed(&cluster).is_empty(), "an instance still holds it");
     cluster.see(victim, Seen::Removed);
     assert_eq!(doomed(&cluster), [reservation]);
     let destroyed = |id| Command::Report { node: home.clone(), observations: vec![], destroyed: vec![id] };
     cluster.ask(destroyed(reservation)).unwrap();
     assert!(cluster.state.reservation(reservation).is_none());
     cluster.settle();
-    assert_ne!(places(&cluster)[0].0, reservation, "the new one starts anew");
+    assert_ne!(places(&cluster)[0].0, reservation, "the replacement gets a new volume");
     let (second, _) = places(&cluster).remove(0);
-    assert_eq!(cluster.ask(destroyed(second)), Err(Rejected::Nothing), "nobody asked for that");
+    assert_eq!(cluster.ask(destroyed(second)), Err(Rejected::Nothing), "its deletion was not requested");
     cluster.ask(Command::RemoveApp { app: id("/db"), force: false }).unwrap();
     cluster.settle();
-    assert!(cluster.state.reservation(second).unwrap().doomed, "the app's data goes with it");
+    assert!(cluster.state.reservation(second).unwrap().doomed, "removing the app deletes its data");
 }
 
 #[test]
-fn what_is_kept_cannot_be_redefined() {
+fn persistent_volumes_cannot_be_redefined() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(resident(1)).unwrap();
     cluster.settle();
@@ -153,7 +153,7 @@ fn what_is_kept_cannot_be_redefined() {
     cluster.ask(Command::RemoveApp { app: id("/db"), force: false }).unwrap();
     for spec in [bigger.clone(), app("/db", 1)] {
         let put = Command::PutApps { apps: vec![(spec, Expect::Any)], force: true };
-        assert!(matches!(cluster.ask(put), Err(Rejected::Resident { .. })), "the old one's data is still there");
+        assert!(matches!(cluster.ask(put), Err(Rejected::Resident { .. })), "the old volumes still exist");
     }
     cluster.settle();
     cluster.put(bigger).unwrap();
@@ -195,16 +195,16 @@ fn an_external_volume_has_one_app_unless_it_is_shared() {
     };
     let refused = cluster.ask(both(vec![other("/d"), other("/e")]));
     assert_eq!(refused.unwrap_err(), Rejected::VolumeTaken { volume: "other".to_owned(), app: id("/d") });
-    cluster.ask(both(vec![other("/a"), with("/b", false)])).expect("one gives it up, the other takes it");
+    cluster.ask(both(vec![other("/a"), with("/b", false)])).expect("one app releases the volume as the other takes it");
     cluster.settle();
     cluster.state = cluster.state.clone().indexed();
     assert!(matches!(cluster.put(with("/a", false)), Err(Rejected::VolumeTaken { app, .. }) if app == id("/b")));
     cluster.ask(Command::RemoveApp { app: id("/b"), force: false }).unwrap();
-    cluster.put(with("/a", false)).expect("who is being removed has nothing");
+    cluster.put(with("/a", false)).expect("an app that is being removed holds no volume");
 }
 
 #[test]
-fn data_outlives_the_rollback_of_the_update_that_made_it() {
+fn rollback_keeps_volumes_created_by_the_update() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(upgrade(app("/db", 1), 0, 0)).unwrap();
     cluster.settle();
@@ -214,7 +214,7 @@ fn data_outlives_the_rollback_of_the_update_that_made_it() {
     assert_eq!(kept.len(), 1);
     cluster.ask(Command::RollBack { deployment }).unwrap();
     cluster.settle();
-    assert_eq!(cluster.app("/db").reservations, kept, "nobody ordered that it go");
+    assert_eq!(cluster.app("/db").reservations, kept, "their deletion was not requested");
     let mut other = resident(1);
     let again = other.run.volumes[0].clone();
     other.run.volumes.push(again);
