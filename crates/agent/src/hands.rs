@@ -72,7 +72,7 @@ impl Hands {
         self.lock().working.insert(number, Instant::now());
         let at_work = AtWork { hands: self.clone(), number };
         let (done, result) = oneshot::channel();
-        let spawned = std::thread::Builder::new().name("hands".to_owned()).spawn(move || {
+        let spawned = std::thread::Builder::new().name("blocking-pool".to_owned()).spawn(move || {
             let res = work();
             drop(at_work);
             let _ = done.send(res);

@@ -249,7 +249,7 @@ impl Key {
 
 impl fmt::Debug for Authority {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Authority").field(&self.fingerprints()).finish()
+        f.debug_tuple("Ca").field(&self.fingerprints()).finish()
     }
 }
 
