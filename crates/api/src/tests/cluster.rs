@@ -1,4 +1,4 @@
-//! The cluster itself: nodes, leader, info, headers, metrics.
+//! Cluster endpoints: nodes, leader, info, headers and metrics.
 
 use super::world::{World, app};
 use cluster::{Command, NodeId, Principal};
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use std::io::Read;
 
 #[tokio::test]
-async fn every_answer_has_marathons_headers() {
+async fn responses_have_marathon_headers() {
     let world = World::new();
     for line in ["GET /v2/apps", "GET /v2/apps/none", "GET /nothing", "POST /v2/info", "GET /ping", "HEAD /v2/apps"] {
         let answer = world.ask(line, Value::Null).await;
@@ -26,7 +26,7 @@ async fn every_answer_has_marathons_headers() {
 }
 
 #[tokio::test]
-async fn info_has_what_clients_read() {
+async fn info_has_fields_that_clients_need() {
     let world = World::new();
     let info = world.ask("GET /v2/info", Value::Null).await.json();
     assert_eq!(
@@ -42,7 +42,7 @@ async fn info_has_what_clients_read() {
 }
 
 #[tokio::test]
-async fn the_leader_is_named() {
+async fn returns_leader_address() {
     let world = World::new();
     assert_eq!(world.ask("GET /v2/leader", Value::Null).await.json(), json!({ "leader": "leader:8080" }));
     world.fake.set_leadership(Leadership { leading: true, leader_http: None, this_http: "a:1".to_owned() });
@@ -51,7 +51,7 @@ async fn the_leader_is_named() {
 }
 
 #[tokio::test]
-async fn ping_answers_in_the_form_that_is_accepted() {
+async fn ping_negotiates_content_type() {
     let world = World::new();
     for (accept, status, kind, text) in [
         ("*/*", 200, "text/plain", "pong"),
@@ -72,7 +72,7 @@ async fn ping_answers_in_the_form_that_is_accepted() {
 }
 
 #[tokio::test]
-async fn nodes_are_shown_and_lost_ones_forgotten() {
+async fn lists_nodes_and_removes_lost_ones() {
     let world = World::new();
     world.run(app("/a", 2)).await;
     let nodes = world.ask("GET /v3/nodes", Value::Null).await.json()["nodes"].clone();
@@ -89,7 +89,7 @@ async fn nodes_are_shown_and_lost_ones_forgotten() {
     let one = world.ask("GET /v3/nodes/n1", Value::Null).await.json();
     assert_eq!(one["tasks"][0]["slaveId"], "n1");
 
-    assert_eq!(world.ask("DELETE /v3/nodes/n1", Value::Null).await.status, 409, "it is not lost");
+    assert_eq!(world.ask("DELETE /v3/nodes/n1", Value::Null).await.status, 409, "the node is not lost");
     let _ = world.fake.apply(Principal::Leader, Command::Lose { node: NodeId::new("n1") });
     let lost = world.ask("GET /v3/nodes/n1", Value::Null).await.json();
     assert_eq!(lost["status"], "lost");
@@ -101,7 +101,7 @@ async fn nodes_are_shown_and_lost_ones_forgotten() {
 }
 
 #[tokio::test]
-async fn orphans_are_listed_with_their_reason_and_removed_on_order() {
+async fn lists_and_removes_orphans() {
     let world = World::new();
     assert_eq!(world.ask("GET /v3/orphans", Value::Null).await.json(), json!({ "orphans": [] }));
     let instance = cluster::InstanceId::derive(world.fake.state().cluster(), 900, 1);
@@ -132,11 +132,11 @@ async fn orphans_are_listed_with_their_reason_and_removed_on_order() {
     }
     assert_eq!(world.ask(&format!("DELETE /v3/orphans/{instance}"), Value::Null).await.status, 204);
     let list = world.ask("GET /v3/orphans", Value::Null).await.json();
-    assert_eq!(list["orphans"][0]["removing"], true, "until its agent has removed it");
+    assert_eq!(list["orphans"][0]["removing"], true, "listed until the agent has removed it");
 }
 
 #[tokio::test]
-async fn orphans_are_adopted_where_their_agent_remembers_what_they_are() {
+async fn adopts_orphans_that_agent_has_records_of() {
     let world = World::new();
     let (node, cluster) = (NodeId::new("n1"), world.fake.state().cluster());
     let agent = world.fake.state().node(&node).unwrap().description.agent;
@@ -175,7 +175,7 @@ async fn orphans_are_adopted_where_their_agent_remembers_what_they_are() {
     assert_eq!((&plan["apps"][1]["id"], plan["apps"][1]["refused"]["status"].as_u64()), (&json!("/b"), Some(422)));
     assert_eq!(plan["left"][0]["app"], "/c");
     assert!(plan["left"][0]["why"].as_str().unwrap().contains("does not remember"), "{plan}");
-    assert_eq!(world.ask("GET /v2/apps/a", Value::Null).await.status, 404, "nothing is done yet");
+    assert_eq!(world.ask("GET /v2/apps/a", Value::Null).await.status, 404, "a dry run changes nothing");
 
     assert_eq!(world.ask("POST /v3/orphans/adoption", Value::Null).await.json(), plan);
     let tasks = world.ask("GET /v2/apps/a/tasks", Value::Null).await.json();
@@ -188,7 +188,7 @@ async fn orphans_are_adopted_where_their_agent_remembers_what_they_are() {
 }
 
 #[tokio::test]
-async fn metrics_tell_of_the_api_and_the_cluster() {
+async fn metrics_cover_api_and_cluster() {
     let world = World::new();
     world.run(app("/a", 2)).await;
     world.ask("GET /v2/apps/a", Value::Null).await;
@@ -211,7 +211,7 @@ async fn metrics_tell_of_the_api_and_the_cluster() {
 }
 
 #[tokio::test]
-async fn metrics_are_marathons_unless_text_is_asked_for() {
+async fn metrics_default_to_marathon_json() {
     const PROMETHEUS: &str = "application/openmetrics-text;version=1.0.0;q=0.6,application/openmetrics-text;version=0.0.1;q=0.5,text/plain;version=0.0.4;q=0.4,*/*;q=0.1";
     let world = World::new();
     world.run(app("/a", 2)).await;
@@ -243,7 +243,7 @@ async fn metrics_are_marathons_unless_text_is_asked_for() {
 }
 
 #[tokio::test]
-async fn what_the_control_plane_cannot_do_is_said() {
+async fn control_plane_errors_return_503() {
     let world = World::new();
     for (failure, text) in [
         (SubmitError::Unavailable { why: "no quorum".to_owned() }, "the control plane cannot answer now: no quorum"),
@@ -263,7 +263,7 @@ async fn what_the_control_plane_cannot_do_is_said() {
 }
 
 #[tokio::test]
-async fn leadership_is_given_up_on_request() {
+async fn leader_steps_down_on_request() {
     let world = World::new();
     let done = world.ask("DELETE /v2/leader", Value::Null).await;
     assert_eq!((done.status, done.json()), (200, json!({ "message": "Leadership abdicated" })));
@@ -274,7 +274,7 @@ async fn leadership_is_given_up_on_request() {
         let refused = world.ask(&format!("DELETE /v2/leader?{bad}"), Value::Null).await;
         assert_eq!(refused.status, 422, "{bad}: {}", refused.text);
     }
-    assert_eq!(world.fake.n_abdications(), 2, "nothing is done where a parameter is wrong");
+    assert_eq!(world.fake.n_abdications(), 2, "an invalid parameter prevents the step-down");
 
     let why = "this is the only member".to_owned();
     world.fake.set_failure(Some(SubmitError::Unavailable { why }));
@@ -284,7 +284,7 @@ async fn leadership_is_given_up_on_request() {
 }
 
 #[tokio::test]
-async fn a_locked_app_says_since_when_and_why() {
+async fn lock_conflict_reports_since_and_reason() {
     let world = World::new();
     let mut large = app("/a", 1);
     large["cpus"] = json!(3);
@@ -304,7 +304,7 @@ async fn a_locked_app_says_since_when_and_why() {
 }
 
 #[tokio::test]
-async fn long_answers_are_compressed_for_those_who_take_it() {
+async fn compresses_large_responses_when_accepted() {
     let world = World::new();
     for n in 0..50 {
         assert_eq!(world.ask("POST /v2/apps", app(&format!("/a{n}"), 0)).await.status, 201);
@@ -329,11 +329,11 @@ async fn long_answers_are_compressed_for_those_who_take_it() {
         assert!(body.starts_with(b"{") && body.len() < plain.text.len());
     }
     let (headers, _) = world.bytes("GET /v2/leader", &[("accept-encoding", "gzip")]).await;
-    assert!(!headers.contains_key("content-encoding"), "it is short");
+    assert!(!headers.contains_key("content-encoding"), "small responses are not compressed");
 }
 
 #[tokio::test]
-async fn a_member_without_a_leader_is_there_and_not_ready() {
+async fn leaderless_server_is_live_but_not_ready() {
     let world = World::new();
     assert_eq!(world.ask("GET /ready", Value::Null).await.status, 200);
     let leadership = world.fake.leadership();

@@ -1,5 +1,5 @@
-//! What is served is what `/v3/openapi.json` describes: a program that knows nothing of Ekiden but that document asks
-//! for everything, rightly and wrongly, and looks at every answer.
+//! Checks the API against `/v3/openapi.json` with Schemathesis, which generates valid and invalid requests from the
+//! document alone.
 
 use super::observability::logging::Levels;
 use super::transport::served::Served;
@@ -14,26 +14,26 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::process::Command;
 
-/// The whole run takes a third of it on a slow machine.
+/// About three times the duration on a slow host.
 const PATIENCE: Duration = Duration::from_mins(6);
-/// What is told for as long as somebody listens.
+/// Endpoints whose responses never end.
 const STREAMS: [&str; 3] = ["/v2/events", "/v3/events", "/v3/stream"];
-/// Statuses, types and schemas as described, and none from 500 on.
+/// Statuses, content types and schemas must match the document, and there must be no 5xx.
 const CHECKS: &str = "not_a_server_error,status_code_conformance,content_type_conformance,response_headers_conformance,response_schema_conformance";
 
-/// The program, where `scripts/setup schemathesis` put it.
+/// Returns the binary that `scripts/setup schemathesis` installs, if present.
 fn schemathesis() -> Option<PathBuf> {
     let cache = std::env::var_os("XDG_CACHE_HOME").filter(|it| !it.is_empty()).map(PathBuf::from);
     let home = || PathBuf::from(std::env::var_os("HOME").unwrap_or_default()).join(".cache");
     let program = cache.unwrap_or_else(home).join("ekiden/schemathesis/bin/schemathesis");
     let found = program.exists().then_some(program);
     let required = std::env::var("EKIDEN_E2E").is_ok_and(|it| it == "require");
-    assert!(found.is_some() || !required, "schemathesis is not here: run scripts/setup schemathesis");
+    assert!(found.is_some() || !required, "schemathesis is not installed; run scripts/setup schemathesis");
     found
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_answer_is_as_described() {
+async fn responses_match_openapi_document() {
     let Some(program) = schemathesis() else { return };
     let fake = Fake::new();
     fake.add_node("n1", 4, 4096);
@@ -47,14 +47,14 @@ async fn every_answer_is_as_described() {
     let mut tester = Command::new(program);
     tester.args(["run", &url, "--checks", CHECKS, "--phases", "examples,coverage,fuzzing"]);
     tester.args(["--max-examples", "5", "--generation-deterministic", "--no-shrink"]);
-    // Their answers need not end; `tests/events.rs`, `tests/happenings.rs` and `tests/live.rs` look at them.
+    // Streams never end. Their own test modules cover them.
     for path in STREAMS {
         tester.args(["--exclude-path", path]);
     }
     tester.args(["--continue-on-failure", "--request-timeout", "10"]);
     tester.args(["--no-color", "--warnings", "off", "--max-redirects", "0", "--workers", "1"]);
-    // More than one worker trip over each other inside the tool: its cache of sources is not made for threads.
-    // It writes down what it finds where it is started.
+    // Use one worker, because the tool's source cache is not thread-safe. It writes its findings to the working
+    // directory.
     let scratch = std::env::temp_dir().join(format!("ekiden-conformance-{}", std::process::id()));
     std::fs::create_dir_all(&scratch).unwrap();
     tester.current_dir(&scratch).kill_on_drop(true);
@@ -68,15 +68,15 @@ async fn every_answer_is_as_described() {
             }
         }
     };
-    let output = tokio::time::timeout(PATIENCE, run).await.expect("it ends in time");
+    let output = tokio::time::timeout(PATIENCE, run).await.expect("schemathesis timed out");
     let _ = std::fs::remove_dir_all(&scratch);
     let said = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{said}{}", String::from_utf8_lossy(&output.stderr));
     let tested = format!("Tested: {}", ROUTES.len() - STREAMS.len() - 1);
-    assert!(said.contains(&tested), "all but the streams of events and the document: {said}");
+    assert!(said.contains(&tested), "expected all routes except the streams and the document: {said}");
 }
 
-/// Makes sure that there is something to ask for, whatever was deleted meanwhile.
+/// Re-creates the test apps, which the generated requests may have deleted.
 async fn keep(world: &World) {
     world.fake.settle();
     let posted = world.ask("POST /v2/apps?force=true", app("/pay/api", 2)).await;
@@ -87,7 +87,7 @@ async fn keep(world: &World) {
 }
 
 #[tokio::test]
-async fn schemas_and_the_list_of_routes_are_served() {
+async fn serves_schemas_and_route_list() {
     let world = World::new();
     let document = world.ask("GET /v3/openapi.json", Value::Null).await.json();
     assert_eq!(document["openapi"], "3.0.3");
@@ -121,7 +121,7 @@ async fn schemas_and_the_list_of_routes_are_served() {
 }
 
 #[tokio::test]
-async fn head_is_answered_wherever_get_is() {
+async fn head_matches_get() {
     let world = World::new();
     world.run(app("/a", 1)).await;
     for route in ROUTES.iter().filter(|it| it.method == "GET" && !it.path.contains('{')) {

@@ -1,4 +1,4 @@
-//! Snapshots of data: asked for, listed and removed; agents do the rest.
+//! Creating, listing and removing data snapshots, with fake agents.
 
 use super::world::{World, app};
 use serde_json::{Value, json};
@@ -13,7 +13,7 @@ fn database(id: &str) -> Value {
 }
 
 #[tokio::test]
-async fn a_snapshot_is_taken_listed_begun_with_and_removed() {
+async fn snapshot_lifecycle() {
     let world = World::new();
     let silent = world.ask("GET /v3/data", Value::Null).await.json();
     assert_eq!(silent["unreachable"][1], json!({ "node": "n2", "reason": "its agent is not connected" }));
@@ -40,7 +40,7 @@ async fn a_snapshot_is_taken_listed_begun_with_and_removed() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_taken_is_refused_with_a_reason() {
+async fn rejects_impossible_snapshot_with_reason() {
     let world = World::new();
     let mut idle = app("/idle", 0);
     idle["labels"] = json!({});
@@ -63,7 +63,7 @@ async fn what_cannot_be_taken_is_refused_with_a_reason() {
 }
 
 #[tokio::test]
-async fn an_instance_is_selected_by_any_form_of_its_id() {
+async fn selects_instance_by_any_id_format() {
     let world = World::new();
     let mut two = database("/db");
     two["instances"] = json!(2);

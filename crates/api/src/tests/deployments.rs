@@ -11,7 +11,7 @@ use super::world::{World, app};
 use serde_json::{Value, json};
 
 #[tokio::test]
-async fn deployments_are_told_in_marathons_words() {
+async fn lists_deployments_in_marathon_format() {
     let world = World::new();
     assert_eq!(world.ask("GET /v2/deployments", Value::Null).await.json(), json!([]));
     let created = world.ask("POST /v2/apps", app("/a", 1)).await;
@@ -46,7 +46,7 @@ async fn deployments_are_told_in_marathons_words() {
 }
 
 #[tokio::test]
-async fn a_deployment_is_rolled_back_or_cancelled() {
+async fn rolls_back_or_cancels_deployment() {
     let world = World::new();
     world.run(app("/a", 1)).await;
     let first = world.ask("PUT /v2/apps/a", json!({ "env": { "A": "1" } })).await;
@@ -106,7 +106,7 @@ async fn labels_and_checks_change_without_a_restart() {
 }
 
 #[tokio::test]
-async fn the_queue_says_why() {
+async fn queue_explains_rejected_nodes() {
     let world = World::new();
     let mut small = app("/small", 1);
     small["constraints"] = json!([["hostname", "LIKE", "n1"]]);
@@ -163,7 +163,7 @@ async fn the_queue_says_why() {
     );
     assert_eq!(summary["rejectSummaryLaunchAttempt"], summary["rejectSummaryLastOffers"]);
     let typed: wire::v2::Queue = serde_json::from_value(queue.clone()).unwrap();
-    assert_eq!(serde_json::to_value(typed).unwrap(), queue, "the client's types lose nothing");
+    assert_eq!(serde_json::to_value(typed).unwrap(), queue, "the client's types round-trip");
     assert!(steps.contains(&json!({ "reason": "UnfulfilledConstraint", "declined": 1, "processed": 2 })), "{steps:?}");
     assert!(steps.contains(&json!({ "reason": "InsufficientMemory", "declined": 1, "processed": 1 })), "{steps:?}");
 
@@ -187,7 +187,7 @@ async fn the_queue_says_why() {
 }
 
 #[tokio::test]
-async fn what_a_failed_instance_left_behind_is_told() {
+async fn reports_failure_diagnostics() {
     use cluster::{Command, End, EndKind, Evidence, HealthAnswer, LogLine, Principal, Stream, Timestamp};
     use model::protocol::{Observation, Seen};
     use std::sync::Arc;
@@ -235,7 +235,7 @@ async fn what_a_failed_instance_left_behind_is_told() {
     }
     let info = world.ask("GET /v2/apps/a", Value::Null).await.json()["app"]["lastTaskFailure"].clone();
     assert_eq!(info["message"], "exited with code 137 (signal KILL)");
-    assert!(info.get("evidence").is_none(), "Marathon's shapes stay as they are");
+    assert!(info.get("evidence").is_none(), "/v2 must keep Marathon's format");
 }
 
 #[tokio::test]

@@ -1,11 +1,11 @@
-//! The table of routes in `docs/marathon.md` is the table of routes that is served.
+//! Checks that the documented routes and limits match the code.
 
 use crate::router::routes::ROUTES;
 use std::collections::BTreeSet;
 use wire::limits::{ITEMS_MAX, LISTS};
 
 #[test]
-fn the_documented_routes_are_the_served_ones() {
+fn documented_routes_match_served_routes() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/marathon.md");
     let text = std::fs::read_to_string(path).unwrap();
     let documented: BTreeSet<(String, String)> = text
@@ -25,7 +25,7 @@ fn the_documented_routes_are_the_served_ones() {
 }
 
 #[test]
-fn the_documented_limits_of_lists_are_the_real_ones() {
+fn documented_list_limits_match_code() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/marathon.md");
     let text = std::fs::read_to_string(path).unwrap();
     for (name, max) in LISTS {

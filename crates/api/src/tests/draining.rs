@@ -1,10 +1,10 @@
-//! Nodes are closed and emptied: who did it, for how long, and what becomes of what is there.
+//! Cordoning and draining nodes, and the node-loss circuit breaker.
 
 use super::world::{World, app};
 use serde_json::{Value, json};
 
 #[tokio::test]
-async fn what_draining_a_node_would_do_is_said_and_done() {
+async fn plans_and_performs_drain() {
     let world = World::new();
     assert_eq!(world.ask("POST /v2/apps", app("/web", 4)).await.status, 201);
     let mut pinned = app("/pinned", 1);
@@ -15,7 +15,7 @@ async fn what_draining_a_node_would_do_is_said_and_done() {
     assert_eq!(plan["moves"], json!([{ "app": "/web", "to": { "n2": 2 } }]), "{plan}");
     let stay = &plan["stays"][0];
     assert_eq!((&stay["app"], &stay["instances"]), (&json!("/pinned"), &json!(1)), "{plan}");
-    let why = "no other node takes it (n2: constraint hostname:LIKE:n1 is not met: the node's is \"n2\")";
+    let why = "no other node can run it (n2: constraint hostname:LIKE:n1 is not met: the node's is \"n2\")";
     assert_eq!(stay["why"], why, "{plan}");
     assert_eq!(stay["suggestions"][0]["command"], "ekiden app update /pinned constraints=null", "{plan}");
 
@@ -48,7 +48,7 @@ async fn what_draining_a_node_would_do_is_said_and_done() {
 }
 
 #[tokio::test]
-async fn silent_nodes_are_given_up_when_somebody_says_that_they_are_lost() {
+async fn breaker_override_marks_unresponsive_nodes_lost() {
     let world = World::new();
     assert_eq!(world.ask("POST /v2/apps", app("/web", 4)).await.status, 201);
     world.fake.settle();
@@ -64,24 +64,24 @@ async fn silent_nodes_are_given_up_when_somebody_says_that_they_are_lost() {
     for (path, field) in [("/v3/nodes/n1", "reason"), ("/v3/nodes/n1/explain", "because")] {
         let shown = world.ask(&format!("GET {path}"), Value::Null).await.json();
         assert_eq!(shown["status"], "silent", "{path}");
-        assert!(shown[field].to_string().contains("most nodes"), "{shown}");
+        assert!(shown[field].to_string().contains("circuit breaker is open"), "{shown}");
     }
-    assert_eq!(world.ask("DELETE /v3/nodes/n1", Value::Null).await.status, 409, "it is not lost");
-    assert_eq!(world.ask("POST /v3/breaker/force?node=n2", Value::Null).await.status, 409, "it is not silent");
+    assert_eq!(world.ask("DELETE /v3/nodes/n1", Value::Null).await.status, 409, "the node is not lost");
+    assert_eq!(world.ask("POST /v3/breaker/force?node=n2", Value::Null).await.status, 409, "the node is responsive");
     assert_eq!(world.ask("POST /v3/breaker/force", Value::Null).await.json(), json!({ "nodes": ["n1"] }));
     assert_eq!(world.ask("DELETE /v3/nodes/n1", Value::Null).await.status, 204);
     world.fake.settle();
     let shown = world.ask("GET /v2/apps/web", Value::Null).await.json();
-    assert_eq!(shown["app"]["tasksHealthy"], 4, "they run elsewhere");
+    assert_eq!(shown["app"]["tasksHealthy"], 4, "the instances were replaced on other nodes");
 }
 
 #[tokio::test]
-async fn what_no_node_can_be_called_never_reaches_the_log() {
+async fn invalid_node_name_never_reaches_log() {
     let world = World::new();
     assert_eq!(world.ask("PUT /v3/nodes/n1/cordon", json!({})).await.status, 200);
     let before = world.fake.state().index();
     for request in ["DELETE /v3/nodes/%1B", "PUT /v3/nodes/%C3%88/cordon", "DELETE /v3/nodes/a%20b/cordon"] {
         assert_eq!(world.ask(request, json!({})).await.status, 404, "{request}");
     }
-    assert_eq!(world.fake.state().index(), before, "no member could read it there");
+    assert_eq!(world.fake.state().index(), before, "no server could decode such an entry");
 }

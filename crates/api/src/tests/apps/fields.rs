@@ -1,11 +1,11 @@
-//! The fields of an app, topic by topic: what is given in any dialect, and what is read back.
+//! Round trips of app fields, in both the legacy and the current format.
 
 use crate::tests::world::World;
 use cluster::{Health, Readiness, ReadinessResponse};
 use model::protocol::Seen;
 use serde_json::{Value, json};
 
-/// Posts an app strictly, and reads it back.
+/// Posts an app in strict mode and reads it back.
 async fn read_back(world: &World, app: &Value) -> Value {
     let answer = world.ask("POST /v2/apps?strict=true", app.clone()).await;
     assert_eq!(answer.status, 201, "{app}: {}", answer.text);
@@ -14,7 +14,7 @@ async fn read_back(world: &World, app: &Value) -> Value {
 }
 
 #[tokio::test]
-async fn a_command_without_a_container_runs_in_the_operators_image() {
+async fn command_without_container_uses_default_image() {
     let world = World::with_commands();
     let read = read_back(&world, &json!({ "id": "/a", "cmd": "sleep 100" })).await;
     let expect = json!({
@@ -55,7 +55,7 @@ async fn a_command_without_a_container_runs_in_the_operators_image() {
 }
 
 #[tokio::test]
-async fn the_mesos_containerizer_is_played_by_docker() {
+async fn accepts_mesos_containerizer() {
     let world = World::new();
     let container = json!({ "type": "MESOS", "docker": { "image": "x:1", "forcePullImage": true }, "linuxInfo": {} });
     let read = read_back(&world, &json!({ "id": "/a", "container": container, "tty": true })).await;
@@ -65,7 +65,7 @@ async fn the_mesos_containerizer_is_played_by_docker() {
 }
 
 #[tokio::test]
-async fn networks_of_a_name_in_every_dialect() {
+async fn accepts_named_network_in_all_formats() {
     let world = World::new();
     let docker = |docker: Value| json!({ "docker": docker });
     let network = json!([{ "labels": { "a": "b" }, "mode": "container", "name": "net_1" }]);
@@ -94,7 +94,7 @@ async fn networks_of_a_name_in_every_dialect() {
         let mut printed = read["container"]["portMappings"][0].clone();
         assert!(printed["servicePort"].as_u64().unwrap() >= 10_000);
         printed["servicePort"] = json!(0);
-        assert_eq!(printed, mapping, "no host port unless it is asked for: {app}");
+        assert_eq!(printed, mapping, "no host port unless requested: {app}");
         assert!(read.get("ipAddress").is_none() && read.get("portDefinitions").is_none());
         assert_eq!(read["requirePorts"], false);
     }
@@ -120,7 +120,7 @@ async fn networks_of_a_name_in_every_dialect() {
 }
 
 #[tokio::test]
-async fn checks_by_tls_and_by_the_sixth_version_of_ip() {
+async fn accepts_https_and_ipv6_health_checks() {
     let world = World::new();
     let checks = json!([
         { "protocol": "HTTPS", "path": "/health", "portIndex": 0, "ignoreHttp1xx": true },
@@ -151,7 +151,7 @@ async fn checks_by_tls_and_by_the_sixth_version_of_ip() {
 }
 
 #[tokio::test]
-async fn files_are_fetched_as_either_dialect_says() {
+async fn accepts_fetch_and_legacy_uris() {
     let world = World::new();
     let app = |id: &str, fields: Value| {
         let mut app = json!({ "id": id, "container": { "docker": { "image": "x" } } });
@@ -181,11 +181,11 @@ async fn files_are_fetched_as_either_dialect_says() {
     let answer = world.ask("PUT /v2/apps/b", json!({ "uris": ["http://x/other.zip"] })).await;
     assert_eq!(answer.status, 200, "{}", answer.text);
     let read = world.ask("GET /v2/apps/b", Value::Null).await.json()["app"].clone();
-    assert_eq!(read["fetch"].as_array().unwrap().len(), 1, "it takes the place of what was there");
+    assert_eq!(read["fetch"].as_array().unwrap().len(), 1, "`uris` replaces the previous list");
 }
 
 #[tokio::test]
-async fn volumes_of_every_kind() {
+async fn accepts_all_volume_kinds() {
     let world = World::new();
     let app = json!({
         "id": "/data/db", "instances": 2, "cpus": 0.1, "mem": 32,
@@ -268,7 +268,7 @@ async fn volumes_of_every_kind() {
 }
 
 #[tokio::test]
-async fn dependencies_and_labels_that_ekiden_reads() {
+async fn resolves_dependencies_and_rejects_cycles() {
     let world = World::new();
     let app = json!({
         "id": "/product/service/web", "container": { "docker": { "image": "x" } },
@@ -291,7 +291,7 @@ async fn dependencies_and_labels_that_ekiden_reads() {
 }
 
 #[tokio::test]
-async fn readiness_is_asked_and_told_by_task_id() {
+async fn reports_readiness_results_by_task_id() {
     let world = World::new();
     let app = json!({
         "id": "/a", "container": { "docker": { "image": "x" } }, "cpus": 0.1, "mem": 32,

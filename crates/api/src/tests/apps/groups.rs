@@ -1,10 +1,10 @@
-//! Groups: read, made, changed, scaled, restored, removed.
+//! Reading, creating, updating, scaling, restoring and removing groups.
 
 use crate::tests::world::{World, app};
 use serde_json::{Value, json};
 use wire::v2;
 
-/// An app inside a group, with an id relative to it.
+/// Returns an app with an ID relative to its group.
 fn inner(id: &str, instances: u32) -> Value {
     json!({ "id": id, "instances": instances, "cpus": 0.1, "mem": 16, "container": { "docker": { "image": "x:1" } } })
 }
@@ -31,7 +31,7 @@ fn ids(list: &Value) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn a_group_is_made_with_all_that_is_in_it() {
+async fn creates_group_with_contents() {
     let world = World::new();
     let made = world.ask("POST /v2/groups", shop()).await;
     assert_eq!(made.status, 201, "{}", made.text);
@@ -81,12 +81,12 @@ async fn a_group_is_made_with_all_that_is_in_it() {
 }
 
 #[tokio::test]
-async fn a_group_inside_the_one_of_the_path() {
+async fn creates_group_relative_to_request_path() {
     let world = World::new();
     let made = world.ask("POST /v2/groups/shop", json!({ "id": "db", "apps": [inner("mongo", 0)] })).await;
     assert_eq!((made.status, made.header("location")), (201, "http://ekiden:8080/v2/groups/shop/db"), "{}", made.text);
     assert_eq!(ids(&get(&world, "/shop/db").await["apps"]), ["/shop/db/mongo"]);
-    assert_eq!(get(&world, "/shop").await["groups"][0]["id"], "/shop/db", "the path is a group too");
+    assert_eq!(get(&world, "/shop").await["groups"][0]["id"], "/shop/db", "the parent group exists too");
     let made = world.ask("POST /v2/groups/other", json!({})).await;
     assert_eq!(made.status, 201, "{}", made.text);
     assert_eq!(get(&world, "/other").await["apps"], json!([]));
@@ -95,7 +95,7 @@ async fn a_group_inside_the_one_of_the_path() {
 }
 
 #[tokio::test]
-async fn what_is_asked_for_is_embedded() {
+async fn embeds_requested_group_data() {
     let world = World::new();
     world.ask("POST /v2/groups", shop()).await;
     world.fake.settle();
@@ -123,7 +123,7 @@ async fn what_is_asked_for_is_embedded() {
 }
 
 #[tokio::test]
-async fn what_is_given_replaces_and_what_is_not_stays() {
+async fn put_replaces_given_fields_and_keeps_others() {
     let world = World::new();
     world.ask("POST /v2/groups", shop()).await;
     world.fake.settle();
@@ -138,20 +138,20 @@ async fn what_is_given_replaces_and_what_is_not_stays() {
     let same = put(json!({ "apps": null, "groups": null, "dependencies": null })).await;
     assert_eq!(same, before);
     let same = put(before.clone()).await;
-    assert_eq!(same, before, "what was read, put back, changes nothing");
+    assert_eq!(same, before, "resubmitting the response changes nothing");
     let grown = put(json!({ "apps": [inner("lb", 1)] })).await;
     assert_eq!((ids(&grown["apps"]), ids(&grown["groups"])), (vec!["/shop/lb"], vec!["/shop/db", "/shop/service"]));
     let less = put(json!({ "groups": [{ "id": "service", "apps": [inner("web", 2)] }] })).await;
     assert_eq!((ids(&less["apps"]), ids(&less["groups"])), (vec!["/shop/lb"], vec!["/shop/service"]));
     assert_eq!(ids(&less["groups"][0]["apps"]), ["/shop/service/web"]);
-    assert_eq!(less["groups"][0]["dependencies"], json!(["/shop/db"]), "not given");
+    assert_eq!(less["groups"][0]["dependencies"], json!(["/shop/db"]), "omitted fields are unchanged");
     let bare = put(json!({ "apps": [], "groups": [], "dependencies": [] })).await;
     assert_eq!((&bare["apps"], &bare["groups"], &bare["dependencies"]), (&json!([]), &json!([]), &json!([])));
     assert_eq!(world.ask("GET /v2/apps", Value::Null).await.json(), json!({ "apps": [] }));
 }
 
 #[tokio::test]
-async fn what_is_removed_changes_the_groups_around_it() {
+async fn removal_updates_parent_group_versions() {
     let world = World::new();
     world.ask("POST /v2/groups", shop()).await;
     world.fake.settle();
@@ -159,25 +159,25 @@ async fn what_is_removed_changes_the_groups_around_it() {
     let beside = get(&world, "/shop/db").await;
 
     let removed = world.ask("DELETE /v2/apps/shop/service/api", Value::Null).await.json()["version"].clone();
-    for what in ["while it ends", "when it is gone"] {
+    for what in ["during the removal", "after the removal"] {
         let now = get(&world, "/shop").await;
         assert_eq!((&now["version"], &now["groups"][1]["version"]), (&removed, &removed), "{what}");
         assert_eq!(get(&world, "/shop/db").await, beside, "{what}");
         let stale = world.ask("PUT /v2/groups/shop", read.clone()).await;
-        assert_eq!(stale.status, 422, "what was read before is not put back over it {what}: {}", stale.text);
+        assert_eq!(stale.status, 422, "a stale definition is rejected {what}: {}", stale.text);
         world.fake.settle();
     }
 
     let removed = world.ask("DELETE /v2/groups/shop/service", Value::Null).await.json()["version"].clone();
     world.fake.settle();
-    assert_eq!(get(&world, "/shop").await["version"], removed, "a group");
+    assert_eq!(get(&world, "/shop").await["version"], removed, "after removing a subgroup");
     let removed = world.ask("DELETE /v2/groups/shop/db", Value::Null).await.json()["version"].clone();
     world.fake.settle();
-    assert_eq!(get(&world, "/shop").await["version"], removed, "the last one");
+    assert_eq!(get(&world, "/shop").await["version"], removed, "after removing the last subgroup");
 }
 
 #[tokio::test]
-async fn a_dry_run_tells_the_steps_and_does_nothing() {
+async fn dry_run_returns_steps_without_changes() {
     let world = World::new();
     world.ask("POST /v2/groups", shop()).await;
     world.fake.settle();
@@ -205,7 +205,7 @@ async fn a_dry_run_tells_the_steps_and_does_nothing() {
 }
 
 #[tokio::test]
-async fn a_chain_of_dependencies_has_a_limit_that_is_named_also_where_nothing_is_done() {
+async fn rejects_long_dependency_chain_including_dry_run() {
     let world = World::new();
     let chain = |n: usize| -> Value {
         let app = |n: usize, next: Option<usize>| {
@@ -224,12 +224,12 @@ async fn a_chain_of_dependencies_has_a_limit_that_is_named_also_where_nothing_is
     assert_eq!(world.fake.state().apps().count(), 0, "nothing was changed");
     let taken = world.ask("PUT /v2/groups/chain?dryRun=true", chain(256)).await;
     assert_eq!(taken.status, 200, "{}", taken.text);
-    // All are known at once, then one comes after the other.
+    // One start step for all apps, then one step per app.
     assert_eq!(taken.json()["steps"].as_array().map(Vec::len), Some(1 + 256));
 }
 
 #[tokio::test]
-async fn failures_and_events_name_what_they_are_about() {
+async fn failures_and_events_identify_app_and_group() {
     use cluster::{End, EndKind};
     use model::protocol::Seen;
     let world = World::new();
@@ -252,7 +252,7 @@ async fn failures_and_events_name_what_they_are_about() {
 }
 
 #[tokio::test]
-async fn a_group_is_scaled_and_restored() {
+async fn scales_and_restores_group() {
     let world = World::new();
     world.ask("POST /v2/groups", shop()).await;
     world.fake.settle();
@@ -295,7 +295,7 @@ async fn a_group_is_scaled_and_restored() {
 }
 
 #[tokio::test]
-async fn a_group_is_removed_with_all_that_is_in_it() {
+async fn removes_group_with_contents() {
     let world = World::new();
     world.ask("POST /v2/groups", shop()).await;
     world.run(app("/other", 1)).await;
@@ -315,7 +315,7 @@ async fn a_group_is_removed_with_all_that_is_in_it() {
 }
 
 #[tokio::test]
-async fn a_held_group_is_locked() {
+async fn deploying_group_is_locked() {
     let world = World::new();
     let made = world.ask("POST /v2/groups", shop()).await;
     let locked = world.ask("PUT /v2/groups/shop", json!({ "scaleBy": 2 })).await;
@@ -328,7 +328,7 @@ async fn a_held_group_is_locked() {
 }
 
 #[tokio::test]
-async fn wrong_groups_are_refused_at_their_places() {
+async fn rejects_invalid_groups_with_field_paths() {
     let world = World::new();
     world.ask("POST /v2/groups", shop()).await;
     world.fake.settle();
@@ -418,7 +418,7 @@ async fn wrong_groups_are_refused_at_their_places() {
 }
 
 #[tokio::test]
-async fn a_group_may_be_longer_than_an_app() {
+async fn group_body_has_higher_size_limit() {
     let world = World::new();
     let filler = "x".repeat(100_000);
     let apps: Vec<Value> = (0..20)
@@ -435,7 +435,7 @@ async fn a_group_may_be_longer_than_an_app() {
 }
 
 #[tokio::test]
-async fn versions_of_a_group_are_those_in_which_it_was() {
+async fn group_versions_exclude_time_before_creation() {
     let world = World::new();
     world.run(app("/x", 1)).await;
     let before = world.ask("POST /v2/apps", app("/y", 1)).await.json()["version"].clone();
@@ -459,13 +459,13 @@ async fn versions_of_a_group_are_those_in_which_it_was() {
     }
     assert_eq!(ids(&get(&world, "/g").await["apps"]), ["/g/a"], "nothing was deleted");
     let back = world.ask("PUT /v2/groups", json!({ "version": before })).await;
-    assert_eq!(back.status, 200, "everything was there at each version: {}", back.text);
+    assert_eq!(back.status, 200, "the root group exists in every version: {}", back.text);
 }
 
 #[tokio::test]
-async fn a_group_put_back_as_it_was_read_makes_no_version() {
+async fn resubmitting_unchanged_group_creates_no_version() {
     let world = World::new();
-    // Groups that are but the paths of apps, and one that somebody made.
+    // Groups implied by app paths, and one created explicitly.
     world.run(app("/g/h/a", 1)).await;
     world.run(app("/g/b", 1)).await;
     assert_eq!(world.ask("POST /v2/groups", json!({ "id": "/g/made", "dependencies": ["/g/h"] })).await.status, 201);
@@ -478,14 +478,14 @@ async fn a_group_put_back_as_it_was_read_makes_no_version() {
             let answer = world.ask(&format!("PUT /v2/groups{path}"), body).await;
             assert_eq!(answer.status, 200, "{path}: {}", answer.text);
             assert_eq!(answer.json()["version"], read["version"], "{path}");
-            assert_eq!(get(&world, "/versions").await, versions, "{path}: no version is made");
+            assert_eq!(get(&world, "/versions").await, versions, "{path}: no new version");
             assert_eq!(get(&world, path).await, read);
         }
     }
 }
 
 #[tokio::test]
-async fn the_version_of_a_group_never_goes_back() {
+async fn group_version_never_decreases() {
     let world = World::new();
     world.run(app("/g/a", 1)).await;
     world.run(app("/g/h/b", 1)).await;
@@ -502,7 +502,7 @@ async fn the_version_of_a_group_never_goes_back() {
             .await;
         assert!(scaled.status < 300, "{}", scaled.text);
         world.fake.settle();
-        assert_eq!(get(&world, "/g").await["version"], last, "after {n} versions of others");
+        assert_eq!(get(&world, "/g").await["version"], last, "after {n} unrelated versions");
     }
     let idle = world.ask("PUT /v2/groups/g", json!({ "apps": get(&world, "/g").await["apps"].clone() })).await;
     assert_eq!(idle.json()["version"], last, "{}", idle.text);

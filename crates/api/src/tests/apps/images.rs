@@ -1,4 +1,4 @@
-//! What tags stand for is looked up once, and by nobody who waits in vain.
+//! Resolving image tags to digests.
 
 use crate::tests::world::{World, app};
 use cluster::AppId;
@@ -15,7 +15,7 @@ fn with(id: &str, image: &str) -> Value {
 }
 
 impl World {
-    /// What is known of an app's images.
+    /// Returns an app's pinned digests.
     fn digests(&self, id: &str) -> BTreeMap<String, String> {
         let state = self.fake.state();
         state.live_app(&AppId::parse(id).unwrap()).unwrap().current.spec.run.digests.clone()
@@ -23,7 +23,7 @@ impl World {
 }
 
 #[tokio::test]
-async fn a_tag_is_looked_up_when_it_is_new_and_when_somebody_asks_for_it() {
+async fn resolves_tag_only_when_new_or_refreshed() {
     let world = World::new();
     world.fake.set_image("r.example/web:1", ONE);
     world.run(with("/web", "r.example/web:1")).await;
@@ -32,7 +32,7 @@ async fn a_tag_is_looked_up_when_it_is_new_and_when_somebody_asks_for_it() {
     let shown = world.ask("GET /v3/apps/web", Value::Null).await.json();
     assert_eq!((shown["image"].as_str(), shown["digest"].as_str()), (Some("r.example/web:1"), Some(ONE)));
 
-    // It leads elsewhere now. Who puts, patches, restarts or scales the app need not know.
+    // The tag has moved, but updates, restarts and scaling keep the pinned digest.
     world.fake.set_image("r.example/web:1", TWO);
     let version = world.fake.state().index();
     let same = world.ask("PUT /v2/apps/web?force=true", with("/web", "r.example/web:1")).await;
@@ -65,7 +65,7 @@ async fn a_tag_is_looked_up_when_it_is_new_and_when_somebody_asks_for_it() {
 }
 
 #[tokio::test]
-async fn apps_of_a_group_and_pods_have_theirs_and_what_is_pulled_anew_has_none() {
+async fn pins_group_apps_and_pods_except_force_pull() {
     let world = World::new();
     for image in ["r.example/a:1", "r.example/b:1", "r.example/c:1"] {
         world.fake.set_image(image, ONE);
@@ -92,7 +92,7 @@ async fn apps_of_a_group_and_pods_have_theirs_and_what_is_pulled_anew_has_none()
 }
 
 #[tokio::test]
-async fn a_registry_that_is_away_holds_up_one_deploy_and_not_the_next() {
+async fn unreachable_registry_delays_only_first_deploy() {
     let world = World::new();
     world.fake.set_image("away.example/web:1", "-");
     for n in 0..3 {
@@ -101,7 +101,7 @@ async fn a_registry_that_is_away_holds_up_one_deploy_and_not_the_next() {
     }
     assert_eq!(world.fake.image_queries().len(), 1);
 
-    // Docker Hub is one registry, whoever's images are asked for.
+    // All Docker Hub namespaces count as one registry.
     for (id, image) in [("/a", "one/web:1"), ("/b", "two/web:1"), ("/c", "web:1")] {
         world.fake.set_image(image, "-");
         world.run(with(id, image)).await;

@@ -1,4 +1,4 @@
-//! People who log in, by a provider that says what it is told to.
+//! Single sign-on against a scripted identity provider.
 
 mod providers;
 
@@ -22,16 +22,16 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::net::TcpListener;
 
-/// By which the provider knows the cluster, and signs what it says of people.
+/// The client secret, which the provider also uses to sign ID tokens.
 const SECRET: &str = "a secret that both sides know";
 const BEARER: &str = "Bearer root";
 
-/// A provider out of a script.
+/// A scripted identity provider.
 struct Provider {
     issuer: String,
-    /// What it answers to who wants a token, one after another.
+    /// Queued responses of the token endpoint.
     answers: Arc<Mutex<VecDeque<(u16, Value)>>>,
-    /// What it was asked for tokens.
+    /// Bodies of the token requests received.
     asked: Arc<Mutex<Vec<String>>>,
 }
 
@@ -55,7 +55,7 @@ impl Provider {
         let (next, heard) = (Arc::clone(&answers), Arc::clone(&asked));
         let token = move |body: String| async move {
             heard.lock().unwrap().push(body);
-            let (status, value) = next.lock().unwrap().pop_front().expect("an answer for each question");
+            let (status, value) = next.lock().unwrap().pop_front().expect("no response was queued for this request");
             let json = [(header::CONTENT_TYPE, "application/json")];
             (StatusCode::from_u16(status).unwrap(), json, value.to_string())
         };
@@ -72,7 +72,7 @@ impl Provider {
         self.answers.lock().unwrap().push_back((status, value));
     }
 
-    /// Says who somebody is: of the claims some, and others than usual.
+    /// Queues an ID token with these claims over the defaults.
     fn knows(&self, claims: &Value) {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
         let mut all = json!({
@@ -88,12 +88,12 @@ impl Provider {
         self.answers(200, json!({ "access_token": "a", "token_type": "Bearer", "id_token": token }));
     }
 
-    /// A cluster whose people it knows. An admin has a token.
+    /// Returns a cluster that uses this provider and has an admin token.
     fn world(&self) -> World {
         self.world_with(None)
     }
 
-    /// The same, which writes down who did what.
+    /// The same, with an optional audit log directory.
     fn world_with(&self, archive: Option<PathBuf>) -> World {
         let login = Login {
             name: "Example ID".to_owned(),
@@ -124,9 +124,9 @@ impl Provider {
     }
 }
 
-/// A browser that has begun to log in.
+/// A browser with a login in progress.
 struct Browser {
-    /// As the provider was told.
+    /// The parameters of the authorization URL.
     told: BTreeMap<String, String>,
     cookie: String,
 }
@@ -158,7 +158,7 @@ fn refusal(answer: &Answer) -> (u16, String, String) {
 }
 
 #[tokio::test]
-async fn a_browser_that_comes_back_from_the_provider_has_a_token_for_some_hours() {
+async fn browser_login_creates_session_token() {
     let provider = Provider::start().await;
     let world = provider.world();
     assert_eq!(world.ask("GET /v3/session", Value::Null).await.json()["provider"], "Example ID");
@@ -183,15 +183,15 @@ async fn a_browser_that_comes_back_from_the_provider_has_a_token_for_some_hours(
     assert_eq!((&list["tokens"][0]["name"], &list["tokens"][0]["ofLogin"]), (&json!("anna@pay.example"), &json!(true)));
     let by_anna = [&PAGE[..], &as_anna].concat();
     assert_eq!(world.send("DELETE /v3/session", &by_anna, "").await.status, 204);
-    assert_eq!(world.send("GET /v2/apps", &as_anna, "").await.status, 401, "it is good for nothing any more");
+    assert_eq!(world.send("GET /v2/apps", &as_anna, "").await.status, 401, "logging out revokes the token");
 }
 
 #[tokio::test]
-async fn only_the_browser_that_has_begun_a_login_ends_it() {
+async fn only_originating_browser_can_finish_login() {
     let provider = Provider::start().await;
     let world = provider.world();
     let (browser, other) = (Browser::begin(&world).await, Browser::begin(&world).await);
-    // What follows from no secret everybody can say.
+    // Anyone can compute the state for an empty secret.
     let (none, nobodys) = (String::new(), "state ");
     let nobodys = URL_SAFE_NO_PAD.encode(<sha2::Sha256 as sha2::Digest>::digest(nobodys));
     let stranger = Browser { told: BTreeMap::new(), cookie: none };
@@ -199,9 +199,9 @@ async fn only_the_browser_that_has_begun_a_login_ends_it() {
         let (status, code, _) = refusal(&browser.come_back(&world, state).await);
         assert_eq!((status, code.as_str()), (403, "E0138"));
     }
-    assert!(provider.asked.lock().unwrap().is_empty(), "the provider is not troubled with it");
+    assert!(provider.asked.lock().unwrap().is_empty(), "the provider must not be called");
     provider.knows(&json!({ "nonce": other.told["nonce"] }));
-    assert_eq!(refusal(&browser.come_back(&world, &browser.told["state"]).await).1, "E0138", "it is for another login");
+    assert_eq!(refusal(&browser.come_back(&world, &browser.told["state"]).await).1, "E0138", "the nonce belongs to another login");
 
     let foreign =
         [("content-type", "application/json"), ("origin", "http://evil.example"), ("cookie", &browser.cookie)];
@@ -210,7 +210,7 @@ async fn only_the_browser_that_has_begun_a_login_ends_it() {
 }
 
 #[tokio::test]
-async fn who_is_not_logged_in_is_told_why() {
+async fn failed_login_reports_reason() {
     let provider = Provider::start().await;
     let dir = std::env::temp_dir().join(format!("ekiden-logins-{}", std::process::id()));
     let world = provider.world_with(Some(dir.clone()));
@@ -226,23 +226,23 @@ async fn who_is_not_logged_in_is_told_why() {
             &|| provider.knows(&with("groups", json!(["all", "x"]))),
             403,
             "E0139",
-            "no role is for his groups 'all', 'x'",
+            "no role is granted to the groups 'all', 'x'",
         ),
         (
             &|| provider.knows(&with("exp", json!(1_000_000))),
             500,
             "E0137",
-            "its clock and that of this member are apart",
+            "its clock differs from this server's",
         ),
-        (&|| provider.knows(&with("aud", json!("other"))), 500, "E0137", "is not believed: Invalid audiences"),
-        (&|| provider.knows(&with("email", Value::Null)), 500, "E0137", "does not say the claim 'email'"),
-        (&|| provider.answers(401, json!({ "error": "invalid_client" })), 500, "E0137", "`client_id` and its secret"),
+        (&|| provider.knows(&with("aud", json!("other"))), 500, "E0137", "failed verification: Invalid audiences"),
+        (&|| provider.knows(&with("email", Value::Null)), 500, "E0137", "did not send the claim 'email'"),
+        (&|| provider.answers(401, json!({ "error": "invalid_client" })), 500, "E0137", "`client_id` or the client secret"),
         (&|| provider.answers(400, json!({ "error": "invalid_grant" })), 403, "E0138", "log in again"),
         (
             &|| provider.answers(200, json!({ "access_token": "a", "token_type": "Bearer" })),
             500,
             "E0137",
-            "no ID token",
+            "did not send an ID token",
         ),
     ];
     for (says, status, code, detail) in cases {
@@ -251,7 +251,7 @@ async fn who_is_not_logged_in_is_told_why() {
         assert_eq!((seen.0, seen.1.as_str()), (status, code), "{}", seen.2);
         assert!(seen.2.contains(detail), "{detail}: {}", seen.2);
     }
-    // Whom the provider knows is named to the admins.
+    // The audit log names a denied user who authenticated.
     let denied = loop {
         let audit = world.send("GET /v3/audit?own", &[("authorization", BEARER)], "").await.json();
         let entries = audit["entries"].as_array().unwrap().clone();
@@ -265,13 +265,13 @@ async fn who_is_not_logged_in_is_told_why() {
 }
 
 #[tokio::test]
-async fn a_provider_that_is_away_or_called_otherwise_is_named() {
+async fn reports_unreachable_or_mismatched_provider() {
     let provider = Provider::start().await;
     let nowhere = Provider { issuer: "http://127.0.0.1:1".to_owned(), ..Provider::start().await };
     let slash = Provider { issuer: format!("{}/", provider.issuer), ..Provider::start().await };
     for (it, status, code, detail) in [
-        (&nowhere, 503, "E0136", "Example ID was not reached"),
-        (&slash, 500, "E0137", "`issuer` is not what it calls"),
+        (&nowhere, 503, "E0136", "cannot reach Example ID"),
+        (&slash, 500, "E0137", "`issuer` does not match"),
     ] {
         let seen = refusal(&it.world().send("POST /v3/login", &PAGE, "").await);
         assert_eq!((seen.0, seen.1.as_str()), (status, code), "{}", seen.2);
@@ -281,7 +281,7 @@ async fn a_provider_that_is_away_or_called_otherwise_is_named() {
 }
 
 #[tokio::test]
-async fn a_command_line_asks_until_its_person_has_typed_the_code() {
+async fn device_login_polls_until_approved() {
     let provider = Provider::start().await;
     let world = provider.world();
     let begun = world.ask("POST /v3/login/device", json!({})).await.json();

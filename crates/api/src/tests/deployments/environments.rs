@@ -1,4 +1,4 @@
-//! Environments over HTTP: made, shown, extended, ended, and what is wrong with a wish for one.
+//! Creating, showing, extending and removing environments, and request validation.
 
 use crate::tests::world::{World, app};
 use cluster::state::level::LEVEL;
@@ -19,7 +19,7 @@ async fn staging() -> World {
 }
 
 #[tokio::test]
-async fn a_preview_is_made_shown_and_ended() {
+async fn preview_lifecycle() {
     let world = staging().await;
     let path = "/v3/environments/previews/pr-1";
     let wish = json!({
@@ -38,7 +38,7 @@ async fn a_preview_is_made_shown_and_ended() {
         (&app["status"], &app["services"]),
         (&json!("running"), &json!(["api-pay-pr-1-previews.service.consul"]))
     );
-    assert_eq!(app["addresses"].as_array().map(Vec::len), Some(1), "one instance is enough for a look");
+    assert_eq!(app["addresses"].as_array().map(Vec::len), Some(1), "a copy defaults to one instance");
     let printed = world.ask("GET /v2/apps/previews/pr-1/pay/api", Value::Null).await.json();
     assert_eq!(printed["app"]["env"], json!({ "LEVEL": "debug", "WORKER": "http://${service.worker}/" }), "as written");
 
@@ -60,7 +60,7 @@ async fn a_preview_is_made_shown_and_ended() {
 }
 
 #[tokio::test]
-async fn a_preview_sleeps_and_wakes_with_as_many_instances_as_before() {
+async fn preview_resumes_with_previous_instance_count() {
     let world = staging().await;
     let put = async |body: Value| world.ask("PUT /v3/environments/previews/pr-1", body).await;
     let instances = async || {
@@ -77,7 +77,7 @@ async fn a_preview_sleeps_and_wakes_with_as_many_instances_as_before() {
     world.fake.settle();
     let shown = world.ask("GET /v3/environments/previews/pr-1", Value::Null).await.json();
     assert_eq!((&shown["asleep"], &shown["sleepsAt"], instances().await), (&json!(true), &Value::Null, json!(0)));
-    assert_eq!(put(json!({ "asleep": true })).await.json(), shown, "once is enough");
+    assert_eq!(put(json!({ "asleep": true })).await.json(), shown, "suspending is idempotent");
 
     assert_eq!(put(json!({ "asleep": false })).await.status, 202);
     world.fake.settle();
@@ -86,7 +86,7 @@ async fn a_preview_sleeps_and_wakes_with_as_many_instances_as_before() {
 }
 
 #[tokio::test]
-async fn all_that_is_wrong_with_a_wish_is_told_with_its_place() {
+async fn reports_environment_errors_with_field_paths() {
     let world = staging().await;
     for (body, status, told) in [
         (json!({ "base": "/staging", "tll": "1h" }), 422, vec!["/tll"]),

@@ -1,4 +1,4 @@
-//! `/v3/locks`, and what a lock says to clients of `/v2`.
+//! `/v3/locks`, and how locks affect `/v2` requests.
 
 use crate::server::Limits;
 use crate::tests::transport::served::{Served, post};
@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
-/// Asks in somebody's name.
+/// Sends a request as this user.
 async fn ask(world: &World, who: &str, line: &str, body: impl Into<Value>) -> Answer {
     let body = body.into();
     let text = if body.is_null() { String::new() } else { body.to_string() };
@@ -24,7 +24,7 @@ async fn world() -> World {
 }
 
 #[tokio::test]
-async fn a_lock_is_taken_shown_extended_met_and_ended() {
+async fn lock_lifecycle() {
     let world = world().await;
     let body = json!({ "path": "/pay", "reason": "load test", "for": "2h", "link": "https://issues/1423" });
     let taken = ask(&world, "anna", "POST /v3/locks", body).await;
@@ -69,7 +69,7 @@ async fn a_lock_is_taken_shown_extended_met_and_ended() {
 }
 
 #[tokio::test]
-async fn going_back_pins_and_says_what_came_back() {
+async fn rollback_pins_restored_version() {
     let world = world().await;
     let version = |answer: &Answer| answer.json()["version"].as_str().unwrap().to_owned();
     let good = ask(&world, "ci", "GET /v2/apps/pay/api", Value::Null).await.json()["app"]["version"].clone();
@@ -96,10 +96,10 @@ async fn going_back_pins_and_says_what_came_back() {
     let message = refused.json()["message"].as_str().unwrap().to_owned();
     assert!(message.contains(&format!("pinned to version {} by anna", good.as_str().unwrap())), "{message}");
 
-    // Without a body as well; a pinned app goes further back, and there is nothing.
+    // The body is optional. There is no version before the pinned one.
     assert_eq!(ask(&world, "anna", "POST /v3/apps/pay/api/rollback", Value::Null).await.status, 404);
     let there = ask(&world, "anna", "POST /v3/apps/pay/api/rollback", json!({ "to": bad, "pin": false })).await;
-    assert_eq!(there.status, 409, "a pin is ended by a word of its own");
+    assert_eq!(there.status, 409, "a pin must be removed explicitly");
     let id = body["lock"]["id"].as_str().unwrap();
     assert_eq!(ask(&world, "ci", &format!("DELETE /v3/locks/{id}"), Value::Null).await.status, 204);
     let there = ask(&world, "anna", "POST /v3/apps/pay/api/rollback", json!({ "to": bad, "pin": false })).await;
@@ -107,7 +107,7 @@ async fn going_back_pins_and_says_what_came_back() {
 }
 
 #[tokio::test]
-async fn what_is_wrong_with_a_lock_is_told_at_its_place() {
+async fn reports_lock_errors_with_field_paths() {
     let world = world().await;
     for (body, places) in [
         (json!({}), &["/path"][..]),
@@ -139,14 +139,14 @@ async fn what_is_wrong_with_a_lock_is_told_at_its_place() {
     assert_eq!(nobody.status, 400, "{}", nobody.text);
 }
 
-/// Starts a deployment that ends only by a word.
+/// Starts a deployment that does not finish on its own.
 async fn hold(world: &World) -> DeploymentId {
     let answer = ask(world, "anna", "PUT /v2/apps/pay/api", json!({ "env": { "HELD": "1" } })).await;
     assert_eq!(answer.status, 200, "{}", answer.text);
     answer.json()["deploymentId"].as_str().unwrap().parse().unwrap()
 }
 
-/// Waits until so many stand in the line, as one who would come now is told.
+/// Waits until `n` requests are queued, judging by the position that a new request gets.
 async fn until_waiting(world: &World, n: usize) {
     let one_more = (n + 1).to_string();
     for _ in 0..500 {
@@ -157,11 +157,11 @@ async fn until_waiting(world: &World, n: usize) {
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    panic!("there are never {n}");
+    panic!("the queue never reached length {n}");
 }
 
 #[tokio::test]
-async fn those_who_wait_go_in_the_order_in_which_they_came() {
+async fn waiting_requests_proceed_in_arrival_order() {
     let world = Arc::new(world().await);
     let first = hold(&world).await;
     let waits = |who: &'static str| {
@@ -174,7 +174,7 @@ async fn those_who_wait_go_in_the_order_in_which_they_came() {
     let eve = waits("eve");
     until_waiting(&world, 2).await;
     let others = ask(&world, "zoe", "DELETE /v2/apps/pay/api?force=false", Value::Null).await;
-    assert_eq!((others.status, others.header("ekiden-place")), (409, ""), "who does not wait has no place");
+    assert_eq!((others.status, others.header("ekiden-place")), (409, ""), "a request that does not wait gets no ticket");
 
     let by =
         async || ask(&world, "zoe", "GET /v2/apps/pay/api", Value::Null).await.json()["app"]["labels"]["by"].clone();
@@ -188,7 +188,7 @@ async fn those_who_wait_go_in_the_order_in_which_they_came() {
 }
 
 #[tokio::test]
-async fn who_waits_in_vain_keeps_its_place_and_people_are_waited_for_only_by_a_word() {
+async fn timeout_keeps_ticket_and_user_locks_need_opt_in() {
     let world = world().await;
     let held = hold(&world).await;
     let body = json!({ "labels": { "by": "ben" } });
@@ -228,7 +228,7 @@ async fn until_waiting_for_people(world: &World) {
 }
 
 #[tokio::test]
-async fn whoever_hangs_up_has_left_the_line() {
+async fn disconnect_leaves_queue() {
     let served = Served::start(world().await, Limits::default()).await;
     served.leads();
     hold(&served.world).await;

@@ -1,7 +1,7 @@
-//! Containers, volumes, networks, ports and all that hangs on them, as a table of bad input: what is wrong, and what
-//! is not there, is refused at its place, with what to use instead.
+//! Table-driven tests of invalid containers, volumes, networks and ports. Each error names the field and, where
+//! possible, an alternative.
 
-#![expect(clippy::needless_pass_by_value, reason = "what json! makes is handed over")]
+#![expect(clippy::needless_pass_by_value, reason = "callers pass json! values directly")]
 
 use super::bad_input::{all_are_refused, with};
 use crate::tests::world::World;
@@ -44,7 +44,7 @@ fn and(mut body: Value, fields: &Value) -> Value {
 }
 
 #[tokio::test]
-async fn containers_are_refused_at_their_places() {
+async fn rejects_invalid_containers() {
     let table: Vec<(Value, &str, &str)> = vec![
         (with("/container", Value::Null), "/", "AppDefinition must either contain one of 'cmd' or 'args'"),
         (
@@ -116,7 +116,7 @@ async fn containers_are_refused_at_their_places() {
 }
 
 #[tokio::test]
-async fn volumes_are_refused_at_their_places() {
+async fn rejects_invalid_volumes() {
     let path = |path: &str| volume(json!({ "containerPath": path, "hostPath": "/b", "mode": "RW" }));
     let data = |path: &str| volume(json!({ "containerPath": path, "mode": "RW", "persistent": { "size": 1 } }));
     let table: Vec<(Value, &str, &str)> = vec![
@@ -160,7 +160,7 @@ async fn volumes_are_refused_at_their_places() {
             "/container/volumes",
             "must not have the same path: '/a'",
         ),
-        // Persistent ones.
+        // Persistent volumes.
         (data("a/b"), "/container/volumes(0)/containerPath", "must be a name in the sandbox"),
         (data("."), "/container/volumes(0)/containerPath", "must be a name in the sandbox"),
         (data("../a"), "/container/volumes(0)/containerPath", "must not contain '..'"),
@@ -212,7 +212,7 @@ async fn volumes_are_refused_at_their_places() {
             "must be one of WAIT_FOREVER",
         ),
         (with("/residency", json!({})), "/residency", "must contain persistent volumes and define residency"),
-        // External ones.
+        // External volumes.
         (
             external(&json!({ "provider": "csi" })),
             "/container/volumes(0)/external/provider",
@@ -247,7 +247,7 @@ async fn volumes_are_refused_at_their_places() {
 }
 
 #[tokio::test]
-async fn networks_and_ports_are_refused_at_their_places() {
+async fn rejects_invalid_networks_and_ports() {
     let named = |name: &str| with("/networks", json!([{ "mode": "container", "name": name }]));
     let by_address = |fields: &Value, address: Value| {
         let body = and(with("/networks", json!([])), &json!({ "ipAddress": address, "healthChecks": [] }));
@@ -351,7 +351,7 @@ async fn networks_and_ports_are_refused_at_their_places() {
 }
 
 #[tokio::test]
-async fn everything_else_is_refused_at_its_place() {
+async fn rejects_other_invalid_fields() {
     let ready = |fields: &Value| {
         let mut check = json!({ "portName": "web" });
         check.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());

@@ -1,9 +1,10 @@
-//! Bad input, as a table: each gets its status and its place, changes nothing, and never a 5xx.
+//! Table-driven tests of invalid input. Each case gets the right status and field path, changes nothing and never
+//! causes a 5xx.
 
 use crate::tests::world::{World, app};
 use serde_json::{Map, Value, json};
 
-/// A small valid app with one field set, by JSON pointer.
+/// Returns a small valid app with the field at this JSON pointer set.
 pub(crate) fn with(pointer: &str, value: Value) -> Value {
     let mut body = app("/a", 1);
     let (parent, name) = pointer.rsplit_once('/').unwrap();
@@ -16,11 +17,11 @@ pub(crate) fn with(pointer: &str, value: Value) -> Value {
 }
 
 #[tokio::test]
-async fn every_wrong_value_is_refused_at_its_place() {
+async fn rejects_invalid_values_with_field_path() {
     let check = |fields: Value| with("/healthChecks/0", fields);
     let long = |n: usize| "x".repeat(n);
     let table: Vec<(Value, &str, &str)> = vec![
-        // Ids.
+        // IDs.
         (with("/id", json!("/A")), "/id", "must fully match regular expression"),
         (with("/id", json!("/a_b")), "/id", "must fully match regular expression"),
         (with("/id", json!("/a b")), "/id", "must fully match regular expression"),
@@ -208,7 +209,7 @@ async fn every_wrong_value_is_refused_at_its_place() {
     all_are_refused(&World::new(), table).await;
 }
 
-/// Posts each app, and looks for the error at the place.
+/// Posts each app and checks the error and its path.
 pub(crate) async fn all_are_refused(world: &World, table: Vec<(Value, &str, &str)>) {
     let before = world.fake.state();
     for (body, path, error) in table {
@@ -226,7 +227,7 @@ pub(crate) async fn all_are_refused(world: &World, table: Vec<(Value, &str, &str
 }
 
 #[tokio::test]
-async fn all_violations_are_told_at_once() {
+async fn reports_all_violations_together() {
     let world = World::new();
     let body = json!({
         "id": "/A", "cpus": 0, "instances": -1, "container": { "docker": { "image": "" } },
@@ -240,7 +241,7 @@ async fn all_violations_are_told_at_once() {
 }
 
 #[tokio::test]
-async fn neutral_values_ask_for_nothing() {
+async fn accepts_neutral_values_of_unsupported_fields() {
     let neutral = json!({
         "fetch": [], "uris": [], "storeUrls": [], "secrets": {}, "residency": null, "readinessChecks": [], "dependencies": [],
         "check": null, "executor": "//cmd", "executorResources": null, "gpus": 0, "resourceLimits": null, "tty": false,
@@ -260,7 +261,7 @@ async fn neutral_values_ask_for_nothing() {
 }
 
 #[tokio::test]
-async fn what_is_no_json_is_refused_by_the_parser() {
+async fn rejects_malformed_json() {
     let world = World::new();
     let json = [("content-type", "application/json")];
     for text in [
@@ -295,7 +296,7 @@ async fn what_is_no_json_is_refused_by_the_parser() {
 }
 
 #[tokio::test]
-async fn bodies_have_a_type_and_an_end() {
+async fn enforces_content_type_and_body_size() {
     let world = World::new();
     let body = app("/a", 0).to_string();
     for (content_type, status) in [
@@ -322,11 +323,11 @@ async fn bodies_have_a_type_and_an_end() {
     assert_eq!(answer.status, 413);
     assert!(answer.json()["message"].as_str().unwrap().starts_with("Request Entity Too Large"));
     let many = json!([app("/large", 0)]).to_string() + &" ".repeat(1024 * 1024);
-    assert_eq!(world.send("PUT /v2/apps", &[], many).await.status, 201, "a list may be longer");
+    assert_eq!(world.send("PUT /v2/apps", &[], many).await.status, 201, "a list has a higher size limit");
 }
 
 #[tokio::test]
-async fn paths_are_read_in_one_way_only() {
+async fn rejects_ambiguous_paths() {
     let world = World::new();
     for (line, status) in [
         ("GET /v2/apps/a//b", 400),
@@ -371,9 +372,9 @@ async fn paths_are_read_in_one_way_only() {
     assert_eq!(mismatch.json()["details"][0]["path"], "/id");
 }
 
-/// A fuzzer of small means: every value of a valid app is replaced by every odd one.
+/// A simple fuzzer: replaces each value of a valid app with each unusual value.
 #[tokio::test]
-async fn no_odd_value_is_a_server_error() {
+async fn unusual_app_values_never_cause_server_error() {
     let odd = [
         json!(null),
         json!(true),
@@ -430,7 +431,7 @@ async fn no_odd_value_is_a_server_error() {
 }
 
 #[tokio::test]
-async fn no_odd_value_in_a_group_is_a_server_error() {
+async fn unusual_group_values_never_cause_server_error() {
     let odd = [
         json!(null),
         json!(true),

@@ -1,4 +1,5 @@
-//! What Marathon's clients write in more ways than one: both dialects at once, words in any case, ids encoded whole.
+//! Input variations from Marathon clients: mixed legacy and current fields, case-insensitive enums and fully encoded
+//! IDs.
 
 use crate::tests::world::World;
 use cluster::{Command, Grants, NodeId, Principal, Settings};
@@ -12,7 +13,7 @@ fn app() -> Value {
     })
 }
 
-/// The app after an update, given as text, so that the order of its keys is what is written here.
+/// Returns the app after an update. The update is text, to preserve its key order.
 async fn after(line: &str, kind: &str, update: &str) -> Value {
     let world = World::new();
     world.run(app()).await;
@@ -22,7 +23,7 @@ async fn after(line: &str, kind: &str, update: &str) -> Value {
 }
 
 #[tokio::test]
-async fn an_idle_field_of_the_old_dialect_wipes_nothing_whatever_stands_first() {
+async fn empty_legacy_field_never_clears_current_field() {
     let ports = r#""portDefinitions":[{"port":2000,"name":"new"}]"#;
     let fetch = r#""fetch":[{"uri":"http://files/new"}]"#;
     for (update, port, file) in [
@@ -59,7 +60,7 @@ async fn an_idle_field_of_the_old_dialect_wipes_nothing_whatever_stands_first() 
 }
 
 #[tokio::test]
-async fn port_mappings_stand_in_either_place_and_an_empty_list_in_the_other() {
+async fn accepts_port_mappings_in_either_location() {
     let world = World::new();
     let mapping = json!([{ "containerPort": 80 }]);
     for (n, (new, old)) in [(mapping.clone(), json!([])), (json!([]), mapping.clone())].into_iter().enumerate() {
@@ -72,7 +73,7 @@ async fn port_mappings_stand_in_either_place_and_an_empty_list_in_the_other() {
 }
 
 #[tokio::test]
-async fn the_words_of_a_choice_are_read_in_any_case() {
+async fn enum_values_are_case_insensitive() {
     let world = World::new();
     let app = json!({
         "id": "/a",
@@ -136,7 +137,7 @@ async fn the_words_of_a_choice_are_read_in_any_case() {
 }
 
 #[tokio::test]
-async fn an_id_may_be_encoded_whole() {
+async fn accepts_fully_encoded_ids() {
     let world = World::new();
     let definition = json!({ "id": "/g/a", "container": { "docker": { "image": "x" } } });
     assert_eq!(world.ask("PUT /v2/apps/%2Fg%2Fa", definition).await.status, 201);
@@ -148,7 +149,7 @@ async fn an_id_may_be_encoded_whole() {
     assert_eq!(world.ask("GET /v2/apps/%2Fg%2F*", Value::Null).await.json()["*"][0]["id"], "/g/a");
     assert_eq!(world.ask("GET /v2/groups/%2Fg", Value::Null).await.json()["id"], "/g");
     assert_eq!(world.ask("GET /v2/groups/%2F", Value::Null).await.json()["id"], "/");
-    // A slash that is encoded parts nothing: these are ids, and no sub-resources.
+    // An encoded slash is not a separator, so these are IDs, not sub-resources.
     for line in ["GET /v2/apps/g%2Fa%2Fversions", "DELETE /v2/apps/g%2Fa%2Ftasks", "GET /v2%2Fapps"] {
         let status = world.ask(line, Value::Null).await.status;
         assert!(matches!(status, 404 | 422), "{line}: {status}");
@@ -159,7 +160,7 @@ async fn an_id_may_be_encoded_whole() {
 }
 
 #[tokio::test]
-async fn a_byte_order_mark_before_a_definition_is_passed_over() {
+async fn ignores_byte_order_mark_in_body() {
     let world = World::new();
     let text = format!("\u{feff}{}", json!({ "id": "/a", "container": { "docker": { "image": "x" } } }));
     let answer = world.send("POST /v2/apps", &[("content-type", "application/json")], text).await;
@@ -167,7 +168,7 @@ async fn a_byte_order_mark_before_a_definition_is_passed_over() {
 }
 
 #[tokio::test]
-async fn tcp_and_udp_of_one_number_are_two_ports() {
+async fn tcp_and_udp_can_share_port_number() {
     let world = World::new();
     let port = |protocol: &str| json!({ "port": 53, "protocol": protocol });
     let app = |id: &str, ports: Value| json!({ "id": id, "container": { "docker": { "image": "x" } }, "portDefinitions": ports, "requirePorts": true });
@@ -185,7 +186,7 @@ async fn tcp_and_udp_of_one_number_are_two_ports() {
 }
 
 #[tokio::test]
-async fn roles_are_those_that_the_operator_names() {
+async fn accepts_only_configured_roles() {
     let world = World::new();
     let app = |id: &str, more: Value| {
         let mut app = json!({ "id": id, "container": { "docker": { "image": "x" } } });
@@ -228,7 +229,7 @@ async fn roles_are_those_that_the_operator_names() {
 }
 
 #[tokio::test]
-async fn what_reaches_beyond_a_container_is_for_nodes_that_allow_it() {
+async fn unsafe_docker_options_require_node_grant() {
     let world = World::new();
     let app = |id: &str, docker: Value| {
         let mut docker = docker;
@@ -279,7 +280,7 @@ async fn what_reaches_beyond_a_container_is_for_nodes_that_allow_it() {
     let task = world.ask("GET /v2/apps/b/tasks", Value::Null).await.json()["tasks"][0].clone();
     assert_eq!(task["slaveId"], "n2");
     let other = app("/c", parameter("cap-add", "SYS_ADMIN"));
-    assert_eq!(world.ask("POST /v2/apps", other).await.status, 422, "one value was allowed, not every one");
+    assert_eq!(world.ask("POST /v2/apps", other).await.status, 422, "the grant covers only one value");
 
     let group = json!({ "groups": [{ "id": "inner", "apps": [app("c", parameter("pid", "host"))] }] });
     let answer = world.ask("PUT /v2/groups/g", group).await;
@@ -288,7 +289,7 @@ async fn what_reaches_beyond_a_container_is_for_nodes_that_allow_it() {
 }
 
 #[tokio::test]
-async fn the_host_network_can_be_forbidden() {
+async fn host_network_can_be_forbidden() {
     let world = World::new();
     let app = json!({ "id": "/a", "container": { "docker": { "image": "x" } } });
     for name in ["n1", "n2"] {
@@ -305,7 +306,7 @@ async fn the_host_network_can_be_forbidden() {
 }
 
 #[tokio::test]
-async fn a_fetched_file_is_mounted_by_its_relative_path() {
+async fn mounts_fetched_file_by_relative_path() {
     let world = World::new();
     let app = |id: &str, fetch: Value, path: &str| {
         let volume = json!({ "containerPath": "/etc/app.conf", "hostPath": path, "mode": "RO" });

@@ -1,7 +1,6 @@
-//! Twice the input is about twice the work, for every list and every map of every definition; and each has a limit.
+//! Checks that every list and map in a definition has a size limit and is parsed in linear time.
 //!
-//! The lists are taken from the types that are described, so that none is forgotten. Work is counted, not timed
-//! ([`wire::work`]).
+//! The fields come from the OpenAPI schemas, so that none is missed. Work is counted, not timed ([`wire::work`]).
 
 use crate::tests::world::{World, app};
 use cluster::{AppId, PathId, Settings};
@@ -9,10 +8,11 @@ use serde_json::{Map, Value, json};
 use wire::limits::{APPS_MAX, ENTRIES_MAX, ITEMS_MAX, LISTS, items_max};
 use wire::{from_wire, json, work};
 
-/// A list has a logarithm in it where its items are looked up: from 32 items to 64 that is a fifth more.
+/// Allowed growth in percent when the input doubles. Lookups add a logarithmic factor: a fifth more from 32 to 64
+/// items.
 const TWICE: u64 = 250;
 
-/// What a definition is of.
+/// The type of request body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
     App,
@@ -23,12 +23,12 @@ enum Kind {
     InstanceIds,
 }
 
-/// A cluster with an image for commands.
+/// Returns settings with a default image for plain commands.
 fn commanding() -> Settings {
     Settings { command_image: "alpine:3".to_owned(), ..Settings::default() }
 }
 
-/// What is wrong with a body.
+/// Returns the validation errors of a body.
 fn read(kind: Kind, text: &str) -> Vec<String> {
     let value = json::parse(text.as_bytes()).unwrap();
     let id = AppId::parse("/a").unwrap();
@@ -47,7 +47,7 @@ fn read(kind: Kind, text: &str) -> Vec<String> {
     details.into_iter().map(|it| format!("{}: {}", it.path, it.errors.join(", "))).collect()
 }
 
-/// How much is kept of a definition that nothing is wrong with, bytes.
+/// Returns the stored size of a valid definition.
 fn kept(kind: Kind, text: &str) -> usize {
     let value = json::parse(text.as_bytes()).unwrap();
     let (id, fields) = (AppId::parse("/a").unwrap(), value.as_object().unwrap());
@@ -74,7 +74,7 @@ fn base(kind: Kind) -> Value {
     }
 }
 
-/// Puts a value at a place, and makes what is missing on the way.
+/// Sets the value at a JSON pointer, creating missing parents.
 fn put(document: &mut Value, pointer: &str, value: Value) {
     let mut place = document;
     for part in pointer.split('/').skip(1) {
@@ -93,7 +93,7 @@ fn put(document: &mut Value, pointer: &str, value: Value) {
     *place = value;
 }
 
-/// The places of all lists and of all maps of users' own names in what a schema describes.
+/// Collects the pointers of all lists and string maps in a schema.
 fn places(schema: &Value, at: &str, lists: &mut Vec<String>, maps: &mut Vec<String>) {
     if schema["type"] == "array" {
         lists.push(at.to_owned());
@@ -106,7 +106,7 @@ fn places(schema: &Value, at: &str, lists: &mut Vec<String>, maps: &mut Vec<Stri
     }
 }
 
-/// An item of a list, as users write it; each is another one.
+/// Returns the `n`th distinct item for a list.
 fn item(pointer: &str, n: usize) -> Value {
     let inner = pointer.rsplit('/').find(|it| it.parse::<usize>().is_err()).unwrap();
     let name = format!("n{n}");
@@ -138,10 +138,10 @@ fn item(pointer: &str, n: usize) -> Value {
     }
 }
 
-/// Where something is, and in what.
+/// JSON pointers, each with its body type.
 type Places = Vec<(Kind, String)>;
 
-/// Every list, and every map.
+/// Returns all lists and all maps.
 fn all() -> (Places, Places) {
     let document: Value = serde_json::from_slice(crate::router::openapi::document()).unwrap();
     let (mut all_lists, mut all_maps) = (Vec::new(), Vec::new());
@@ -152,7 +152,7 @@ fn all() -> (Places, Places) {
         all_lists.extend(lists.into_iter().map(|it| (kind, it)));
         all_maps.extend(maps.into_iter().map(|it| (kind, it)));
     }
-    // The old dialect is read, and not printed.
+    // Legacy fields are accepted but not in the schema.
     for pointer in
         ["/ports", "/uris", "/container/docker/portMappings", "/ipAddress/discovery/ports", "/ipAddress/groups"]
     {
@@ -161,7 +161,7 @@ fn all() -> (Places, Places) {
     for pointer in ["/apps", "/groups", "/dependencies", "/groups/0/apps"] {
         all_lists.push((Kind::Group, pointer.to_owned()));
     }
-    // Beside a `shell`, of which there is one or the other.
+    // `argv` is an alternative to `shell`.
     all_lists.push((Kind::Pod, "/containers/0/exec/command/argv".to_owned()));
     all_lists.push((Kind::TaskIds, "/ids".to_owned()));
     (all_lists, all_maps)
@@ -185,16 +185,16 @@ fn with(kind: Kind, pointer: &str, value: Value) -> String {
     document.to_string()
 }
 
-/// Shows that twice the input is about twice the work.
+/// Asserts that doubling the input roughly doubles the work.
 fn check(what: &str, kind: Kind, n: usize, make: impl Fn(usize) -> String) {
     let (one, two) = (make(n), make(2 * n));
     let (of_one, of_two) = (work::of(|| drop(read(kind, &one))), work::of(|| drop(read(kind, &two))));
-    assert!(of_two * 100 <= of_one * TWICE, "{kind:?} {what}: {n} are {of_one}, {} are {of_two}", 2 * n);
-    assert!(read(kind, &two).len() <= 102, "{kind:?} {what}: what is told is bounded");
+    assert!(of_two * 100 <= of_one * TWICE, "{kind:?} {what}: {n} items took {of_one} units, {} took {of_two}", 2 * n);
+    assert!(read(kind, &two).len() <= 102, "{kind:?} {what}: the number of errors is bounded");
 }
 
 #[test]
-fn twice_the_list_is_twice_the_work() {
+fn lists_parse_in_linear_time() {
     let (lists, _) = all();
     for (kind, pointer) in &lists {
         let max = items_max(pointer.rsplit('/').find(|it| it.parse::<usize>().is_err()).unwrap());
@@ -220,9 +220,9 @@ fn twice_the_list_is_twice_the_work() {
 }
 
 #[test]
-fn twice_the_map_is_twice_the_work() {
+fn maps_parse_in_linear_time() {
     let (lists, mut maps) = all();
-    // Objects with fields that nobody knows are maps of users' own names too.
+    // Unknown fields turn any object into a user-controlled map.
     maps.extend(lists.iter().map(|(kind, it)| (*kind, it.rsplit_once('/').unwrap().0.to_owned())));
     for (kind, pointer) in &maps {
         for n in [ENTRIES_MAX / 2, 3000] {
@@ -243,7 +243,7 @@ fn twice_the_map_is_twice_the_work() {
 }
 
 #[test]
-fn every_list_and_map_has_a_limit_that_is_told() {
+fn every_list_and_map_has_reported_limit() {
     let (lists, maps) = all();
     for (kind, pointer) in &lists {
         let name = pointer.rsplit('/').next().unwrap();
@@ -267,12 +267,12 @@ fn every_list_and_map_has_a_limit_that_is_told() {
     }
     let named = |name: &str| lists.iter().any(|(_, it)| it.ends_with(&format!("/{name}")));
     let unused: Vec<_> = LISTS.iter().filter(|(it, _)| !named(it)).collect();
-    assert!(unused.is_empty(), "nothing has these lists: {unused:?}");
+    assert!(unused.is_empty(), "limits for lists that do not exist: {unused:?}");
     assert!(LISTS.iter().all(|(_, max)| *max > ITEMS_MAX));
 }
 
 #[test]
-fn every_text_has_a_limit_that_is_told() {
+fn every_string_has_reported_limit() {
     let document: Value = serde_json::from_slice(crate::router::openapi::document()).unwrap();
     let long = "x".repeat(200_000);
     for (kind, name) in [(Kind::App, "AppDefinition"), (Kind::Pod, "PodDefinition")] {
@@ -282,7 +282,7 @@ fn every_text_has_a_limit_that_is_told() {
         for pointer in texts {
             let mut document = base(kind);
             if pointer == "/version" {
-                continue; // Read by those who write it, before the definition is.
+                continue; // Parsed by the update handlers, before the definition.
             }
             let value = if pointer.ends_with("/constraints/0/0") { json!([[long, "UNIQUE"]]) } else { json!(long) };
             let at = pointer.strip_suffix("/0/0").filter(|_| value.is_array()).unwrap_or(&pointer);
@@ -290,14 +290,14 @@ fn every_text_has_a_limit_that_is_told() {
             let problems = read(kind, &document.to_string());
             let words = ["too long", "must be", "must have", "not supported", "is not an image"];
             let is_told = problems.iter().any(|it| words.iter().any(|word| it.contains(word)));
-            // What is not read in this place is not kept either.
+            // A field that is ignored here must not be stored either.
             assert!(is_told || kept(kind, &document.to_string()) < 4096, "{kind:?} {pointer}: {problems:?}");
-            assert!(problems.iter().all(|it| it.len() < 4096), "{pointer}: what is told is short");
+            assert!(problems.iter().all(|it| it.len() < 4096), "{pointer}: error messages are short");
         }
     }
 }
 
-/// The places of all texts that are no words of a list.
+/// Collects the pointers of all strings that are not enums.
 fn texts_of(schema: &Value, at: &str, texts: &mut Vec<String>) {
     if schema["type"] == "string" && schema.get("enum").is_none() {
         texts.push(at.to_owned());
@@ -311,14 +311,14 @@ fn texts_of(schema: &Value, at: &str, texts: &mut Vec<String>) {
 }
 
 #[tokio::test]
-async fn what_is_too_long_together_is_refused_and_changes_nothing() {
+async fn rejects_oversized_change() {
     let world = World::with_commands();
     let long =
         |id: &str, n: usize| json!({ "id": id, "cmd": "x", "env": { "A": "x".repeat(n / 2), "B": "x".repeat(n / 2) } });
     for n in 0..40 {
         assert_eq!(world.ask("POST /v2/apps", long(&format!("/g/a{n}"), 240_000)).await.status, 201);
     }
-    // What is there counts: each item is short, and the definitions that come of them are not.
+    // The updates are small, but the resulting definitions exceed the limit.
     let scaled: Value = (0..40).map(|n| json!({ "id": format!("/g/a{n}"), "instances": 0 })).collect();
     let before = world.fake.state().index();
     let answer = world.ask("PATCH /v2/apps", scaled).await;
@@ -332,7 +332,7 @@ async fn what_is_too_long_together_is_refused_and_changes_nothing() {
 }
 
 #[test]
-fn a_definition_that_an_agent_could_not_be_sent_is_refused() {
+fn rejects_definition_too_large_for_agent() {
     let mut pod = pod();
     let env = json!({ "A": "x".repeat(100_000), "B": "x".repeat(100_000) });
     let container = |n: usize| json!({ "name": format!("c{n}"), "resources": { "cpus": 0.1, "mem": 32 }, "exec": { "command": { "shell": "x" } }, "environment": env });

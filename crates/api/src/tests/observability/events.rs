@@ -1,4 +1,4 @@
-//! The stream of events.
+//! The `/v2/events` stream.
 
 use crate::Config;
 use crate::context::NOTICES_WAITING_MAX;
@@ -19,7 +19,7 @@ pub(crate) struct Reader {
     text: String,
 }
 
-/// One event as it was sent.
+/// A received event.
 #[derive(Debug)]
 pub(crate) struct Sent {
     pub(crate) name: String,
@@ -32,7 +32,7 @@ impl Reader {
         Self::of(world, &format!("/v2/events{query}"), last_event_id).await
     }
 
-    /// Any stream of events.
+    /// Opens the event stream at `path`.
     pub(crate) async fn of(world: &World, path: &str, last_event_id: Option<&str>) -> Self {
         let mut request = Request::get(path).header("accept", "text/event-stream");
         if let Some(id) = last_event_id {
@@ -44,7 +44,7 @@ impl Reader {
         Self { body: response.into_body().into_data_stream(), text: String::new() }
     }
 
-    /// The next event; comments and signs of life are passed over. `None` at the end of the stream.
+    /// Returns the next event, skipping comments and heartbeats, or `None` at the end.
     pub(crate) async fn next(&mut self) -> Option<Sent> {
         loop {
             if let Some((block, rest)) = self.text.split_once("\r\n\r\n") {
@@ -56,16 +56,16 @@ impl Reader {
                 let data = serde_json::from_str(&field("data").unwrap()).unwrap();
                 return Some(Sent { name, id: field("id"), data });
             }
-            let chunk = tokio::time::timeout(Duration::from_secs(5), self.body.next()).await.expect("an event in time");
+            let chunk = tokio::time::timeout(Duration::from_secs(5), self.body.next()).await.expect("timed out waiting for an event");
             self.text.push_str(std::str::from_utf8(&chunk?.unwrap()).unwrap());
         }
     }
 
-    /// The next `n` events.
+    /// Returns the next `n` events.
     async fn take(&mut self, n: usize) -> Vec<Sent> {
         let mut events = Vec::new();
         for _ in 0..n {
-            events.push(self.next().await.expect("a stream that goes on"));
+            events.push(self.next().await.expect("the stream ended early"));
         }
         events
     }
@@ -76,7 +76,7 @@ fn names(events: &[Sent]) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn the_life_of_an_app_is_told_in_marathons_words() {
+async fn app_lifecycle_emits_marathon_events() {
     let world = World::new();
     let mut reader = Reader::open(&world, "", None).await;
     world.run(app("/pay/api", 1)).await;
@@ -133,7 +133,7 @@ async fn the_life_of_an_app_is_told_in_marathons_words() {
 }
 
 #[tokio::test]
-async fn readers_choose_what_they_are_told() {
+async fn filters_events_by_type() {
     let world = World::new();
     let mut reader =
         Reader::open(&world, "?event_type=deployment_info&event_type=deployment_success&plan-format=light", None).await;
@@ -145,7 +145,7 @@ async fn readers_choose_what_they_are_told() {
 }
 
 #[tokio::test]
-async fn failures_and_kills_are_told() {
+async fn emits_events_for_failures_and_kills() {
     let world = World::new();
     world.run(app("/a", 1)).await;
     let mut reader = Reader::open(&world, "", None).await;
@@ -178,7 +178,7 @@ async fn failures_and_kills_are_told() {
 }
 
 #[tokio::test]
-async fn the_loss_and_return_of_a_node_is_told_task_by_task() {
+async fn emits_task_events_for_node_loss_and_return() {
     let world = World::new();
     let mut body = app("/a", 2);
     body["unreachableStrategy"] = json!("disabled");
@@ -194,7 +194,7 @@ async fn the_loss_and_return_of_a_node_is_told_task_by_task() {
 }
 
 #[tokio::test]
-async fn a_reader_goes_on_where_it_stopped() {
+async fn resumes_from_last_event_id() {
     let world = World::new();
     let mut reader = Reader::open(&world, "", None).await;
     world.run(app("/a", 1)).await;
@@ -207,13 +207,13 @@ async fn a_reader_goes_on_where_it_stopped() {
         let expect: Vec<&str> = all[n + 1..].iter().map(|it| it.name.as_str()).collect();
         assert_eq!(names(&rest[1..]), expect, "from {id}");
     }
-    assert!(all[1..].iter().all(|it| it.id.is_some()), "all but its own attachment");
+    assert!(all[1..].iter().all(|it| it.id.is_some()), "every event except the attachment has an ID");
     let mut from_the_beginning = Reader::open(&world, "", Some("0-0-0")).await;
-    assert_eq!(names(&from_the_beginning.take(12).await), names(&all), "`ekiden events` asks so");
+    assert_eq!(names(&from_the_beginning.take(12).await), names(&all), "`ekiden events` replays from 0-0-0");
 }
 
 #[tokio::test]
-async fn all_readers_are_told_the_same_whenever_they_come_to_it() {
+async fn slow_subscriber_receives_identical_events() {
     let world = World::new();
     let mut body = app("/a", 2);
     body["unreachableStrategy"] = json!("disabled");
@@ -223,14 +223,14 @@ async fn all_readers_are_told_the_same_whenever_they_come_to_it() {
     let _ = world.fake.apply(Principal::Leader, Command::Lose { node: NodeId::new("n1") });
     let told = quick.next().await.unwrap();
     assert_eq!(told.data["host"], "n1.example");
-    // Nobody could say any more where it was.
+    // The node's address is no longer in the state.
     world.fake.restore(cluster::State::new());
     let same = slow.next().await.unwrap();
     assert_eq!((same.id, same.data), (told.id, told.data));
 }
 
 #[tokio::test]
-async fn what_is_missing_is_announced_to_those_who_asked_for_it() {
+async fn sends_reset_when_events_are_missing() {
     let world = World::new();
     let mut reader = Reader::open(&world, "", None).await;
     world.run(app("/a", 1)).await;
@@ -240,7 +240,7 @@ async fn what_is_missing_is_announced_to_those_who_asked_for_it() {
     let events = resumed.take(2).await;
     assert_eq!(names(&events), ["event_stream_attached", "reset"]);
     assert!(events[1].data["missingThrough"].as_u64().unwrap() > 3);
-    // What never was there was told by another cluster.
+    // An ID from the future must come from another cluster.
     let mut lost = Reader::open(&world, "", Some("900-0-0")).await;
     assert_eq!(names(&lost.take(2).await), ["event_stream_attached", "reset"]);
     world.run(app("/b", 1)).await;
@@ -254,7 +254,7 @@ async fn what_is_missing_is_announced_to_those_who_asked_for_it() {
 }
 
 #[tokio::test]
-async fn a_slow_reader_is_disconnected() {
+async fn disconnects_slow_subscriber() {
     let world = World::new();
     world.run(app("/a", 1)).await;
     let mut reader = Reader::open(&world, "", None).await;
@@ -276,7 +276,7 @@ async fn streams_end_with_the_server() {
 }
 
 #[tokio::test]
-async fn a_quiet_stream_gives_signs_of_life() {
+async fn idle_stream_sends_heartbeats() {
     let config = Config { heartbeat: Duration::from_millis(50), ..Config::default() };
     let world = World::with(Fake::new(), config);
     let mut reader = Reader::open(&world, "?event_type=none", None).await;
@@ -287,7 +287,7 @@ async fn a_quiet_stream_gives_signs_of_life() {
 }
 
 #[tokio::test]
-async fn readers_hear_of_each_other_and_of_health_checks() {
+async fn emits_subscriber_and_health_check_events() {
     let world = World::new();
     let mut first = Reader::open(&world, "", None).await;
     let second = Reader::open(&world, "?event_type=none", None).await;
@@ -298,7 +298,7 @@ async fn readers_hear_of_each_other_and_of_health_checks() {
     );
     drop(first);
 
-    // One that is behind is told what is left, without waiting for something else to happen.
+    // A lagging subscriber receives the backlog without waiting for a new event.
     let mut behind = Reader::open(&world, "", None).await;
     for _ in 0..NOTICES_WAITING_MAX {
         drop(Reader::open(&world, "", None).await);

@@ -1,4 +1,4 @@
-//! Commands inside of containers: who may, what is said on the way, and what others learn of it.
+//! Exec sessions: authorization, the WebSocket protocol and events.
 
 use crate::server::Limits;
 use crate::tests::transport::served::{Served, get};
@@ -12,7 +12,7 @@ use tokio_tungstenite::{WebSocketStream, client_async};
 
 type Socket = WebSocketStream<TcpStream>;
 
-/// An app with one instance that runs, and that instance's task.
+/// Starts an app with one instance and returns its task ID.
 async fn world() -> (World, String) {
     let world = World::new();
     world.run(app("/web", 1)).await;
@@ -36,7 +36,7 @@ async fn say(socket: &mut Socket, bytes: &[u8]) {
     socket.send(Message::Binary(bytes.to_vec().into())).await.unwrap();
 }
 
-/// The next message that means something.
+/// Returns the next binary message, or `None` once the socket closes.
 async fn hear(socket: &mut Socket) -> Option<String> {
     loop {
         match socket.next().await?.unwrap() {
@@ -48,7 +48,7 @@ async fn hear(socket: &mut Socket) -> Option<String> {
 }
 
 #[tokio::test]
-async fn a_command_is_talked_to_also_through_a_member_that_does_not_lead() {
+async fn exec_works_directly_and_through_follower() {
     let (world, task) = world().await;
     let leader = Served::start(world, Limits::default()).await;
     leader.leads();
@@ -59,7 +59,7 @@ async fn a_command_is_talked_to_also_through_a_member_that_does_not_lead() {
         let mut socket = open(served, &target).await.unwrap();
         say(&mut socket, b"\0hello").await;
         assert_eq!(hear(&mut socket).await.unwrap(), "\x01hello");
-        // What means nothing, or nothing yet, is passed over.
+        // Invalid and unknown messages are ignored.
         for odd in [&b""[..], b"\x07x", b"\x04{}", b"\x04{\"width\":0,\"height\":1}", b"\xff\x01"] {
             say(&mut socket, odd).await;
         }
@@ -67,15 +67,15 @@ async fn a_command_is_talked_to_also_through_a_member_that_does_not_lead() {
         assert_eq!(hear(&mut socket).await.unwrap(), "\x02100x30");
         say(&mut socket, b"\xff\0").await;
         assert_eq!(hear(&mut socket).await.unwrap(), "\x03{\"exitCode\":7}");
-        assert_eq!(hear(&mut socket).await, None, "the server hangs up");
+        assert_eq!(hear(&mut socket).await, None, "the server closes the connection");
     }
     let events = leader.world.ask("GET /v3/events?type=instance-entered&app=/web", Value::Null).await.text;
     assert_eq!(events.lines().count(), 2, "{events}");
-    assert!(events.contains(r"a user runs `sh -c 'echo it'\\''s'` in it"), "{events}");
+    assert!(events.contains(r"a user ran `sh -c 'echo it'\\''s'` in the container"), "{events}");
 }
 
 #[tokio::test]
-async fn what_cannot_be_run_is_refused_before_anything_is_switched() {
+async fn rejects_invalid_exec_before_upgrade() {
     let (world, task) = world().await;
     let served = Served::start(world, Limits::default()).await;
     served.leads();
@@ -83,7 +83,7 @@ async fn what_cannot_be_run_is_refused_before_anything_is_switched() {
     for (query, status, code) in [
         ("?width=0&height=x", 422, "E0110"),
         ("?command=a%00", 422, "E0110"),
-        // What would lead to another container of the node.
+        // These names could address another container on the node.
         ("?container=/../victim", 422, "E0110"),
         ("?container=a%23", 422, "E0110"),
         ("?command=nothing", 409, "E0505"),
@@ -95,12 +95,12 @@ async fn what_cannot_be_run_is_refused_before_anything_is_switched() {
     assert_eq!((missing.0, missing.1["code"].as_str()), (404, Some("E0206")));
     let plain = served.exchange(&get(&target, "")).await;
     assert!(plain.starts_with("HTTP/1.1 426") && plain.contains("upgrade: websocket"), "{plain}");
-    // A page from elsewhere, which a browser lets open a WebSocket to anywhere.
+    // Browsers let any page open a cross-origin WebSocket.
     let headers = "Origin: http://evil.example\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n";
     let foreign = served.exchange(&get(&target, headers)).await;
     assert!(foreign.starts_with("HTTP/1.1 403") && foreign.contains("E0112"), "{foreign}");
 
-    // The operator of the node says otherwise.
+    // The nodes no longer allow exec.
     for name in ["n1", "n2"] {
         let id = NodeId::new(name);
         let there = served.world.fake.state();

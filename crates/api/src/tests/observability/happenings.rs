@@ -1,4 +1,4 @@
-//! `GET /v3/events`: what happened, in sentences.
+//! `GET /v3/events`.
 
 use crate::tests::world::{World, app};
 use cluster::{Command, NodeId, Principal};
@@ -18,7 +18,7 @@ fn types(events: &[Value]) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn what_happened_is_told_of_an_app_a_node_a_type_and_a_time() {
+async fn filters_by_app_node_type_and_time() {
     let world = World::new();
     world.run(app("/pay/a", 1)).await;
     world.run(app("/b", 1)).await;
@@ -48,8 +48,8 @@ async fn what_happened_is_told_of_an_app_a_node_a_type_and_a_time() {
 
     assert_eq!(world.ask("GET /v3/events?after=x", Value::Null).await.status, 400);
     assert_eq!(world.head("GET /v3/events", &[("accept", "text/html")]).await.0, 406);
-    world.fake.set_failure(Some(SubmitError::Unavailable { why: "nobody leads".to_owned() }));
-    assert_eq!(types(&told(&world, "?tail=1").await), ["node-lost"], "also where nobody leads");
+    world.fake.set_failure(Some(SubmitError::Unavailable { why: "no leader".to_owned() }));
+    assert_eq!(types(&told(&world, "?tail=1").await), ["node-lost"], "works without a leader");
     world.fake.set_failure(None);
     let wrong = world.ask("GET /v3/events?app=/A%20b&type=nodes&since=x&tail=-1", Value::Null).await;
     assert_eq!(wrong.status, 422);
@@ -59,7 +59,7 @@ async fn what_happened_is_told_of_an_app_a_node_a_type_and_a_time() {
 }
 
 #[tokio::test]
-async fn who_comes_back_misses_nothing_or_is_told_so() {
+async fn resumes_or_sends_reset() {
     let world = World::new();
     world.run(app("/a", 1)).await;
     let stream = [("accept", "text/event-stream")];
@@ -71,11 +71,11 @@ async fn who_comes_back_misses_nothing_or_is_told_so() {
     world.fake.forget_events();
     let late = world.send(&format!("GET /v3/events?after={before}"), &stream, "").await.text;
     assert!(late.starts_with("event: reset\r\n"), "{late}");
-    assert_eq!(world.send("GET /v3/events", &stream, "").await.text, "", "who asks for all has all there is");
+    assert_eq!(world.send("GET /v3/events", &stream, "").await.text, "", "a request without a cursor gets no reset event");
 }
 
 #[test]
-fn each_type_is_described() {
+fn every_event_type_is_documented() {
     let page = include_str!("../../../../../docs/watching.md");
     for kind in TYPES {
         assert!(page.contains(&format!("`{kind}`")), "{kind}");

@@ -1,4 +1,4 @@
-//! `GET /v3/stream`: how all of it is, and then what changes.
+//! `GET /v3/stream`: a snapshot followed by changes.
 
 use super::events::Reader;
 use crate::tests::world::{World, app};
@@ -7,12 +7,12 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use wire::v3::StreamPart;
 
-/// What a page knows that reads the stream.
+/// A client that tracks the streamed state.
 struct Page {
     reader: Reader,
     apps: BTreeMap<String, String>,
     id: String,
-    /// What the last part said.
+    /// The last update received.
     last: StreamPart,
 }
 
@@ -25,7 +25,7 @@ impl Page {
     }
 
     async fn read(&mut self) {
-        let sent = self.reader.next().await.expect("a stream that goes on");
+        let sent = self.reader.next().await.expect("the stream ended early");
         self.last = serde_json::from_value(sent.data).unwrap();
         assert_eq!(sent.name, if self.last.whole { "snapshot" } else { "changes" });
         self.id = sent.id.unwrap();
@@ -44,7 +44,7 @@ impl Page {
 }
 
 #[tokio::test]
-async fn a_page_knows_all_at_first_and_then_what_changes() {
+async fn sends_snapshot_then_changes() {
     let world = World::new();
     world.run(app("/a", 1)).await;
     let mut page = Page::open(&world, None).await;
@@ -53,13 +53,13 @@ async fn a_page_knows_all_at_first_and_then_what_changes() {
 
     world.run(app("/b", 1)).await;
     page.until("/b", Some("running")).await;
-    assert!(page.last.apps.iter().all(|it| it.id == "/b"), "of the others nothing is said: {:?}", page.last);
+    assert!(page.last.apps.iter().all(|it| it.id == "/b"), "unchanged apps are omitted: {:?}", page.last);
     let lock = world.ask("POST /v3/locks", json!({ "path": "/b", "reason": "a test" })).await;
     assert_eq!(lock.status, 201);
     page.read().await;
     assert_eq!(page.last.locks.as_ref().map(Vec::len), Some(1));
 
-    // What leaves an app as it was is told all the same: who shows its instances reads them again.
+    // An app whose summary is unchanged is reported as touched, so that clients reload its instances.
     let instance = world.fake.state().instances().find(|it| it.app.as_str() == "/a").unwrap().id;
     let entered = Command::Enter { instance, command: "sh".to_owned() };
     world.fake.apply(Principal::at("10.0.0.1"), entered).unwrap();
@@ -68,11 +68,11 @@ async fn a_page_knows_all_at_first_and_then_what_changes() {
 }
 
 #[tokio::test]
-async fn who_was_too_slow_is_told_all_once_more() {
+async fn slow_subscriber_gets_new_snapshot() {
     let world = World::new();
     world.run(app("/a", 1)).await;
     let mut page = Page::open(&world, None).await;
-    // More than waits for a reader: it is behind, and what it missed is forgotten.
+    // Overflow the subscriber's buffer and discard the missed events.
     let instance = world.fake.state().instances().next().unwrap().id;
     for _ in 0..3_000 {
         let entered = Command::Enter { instance, command: "sh".to_owned() };
@@ -81,11 +81,11 @@ async fn who_was_too_slow_is_told_all_once_more() {
     world.fake.forget_events();
     world.run(app("/b", 1)).await;
     page.until("/b", Some("running")).await;
-    assert_eq!(page.apps.keys().collect::<Vec<_>>(), ["/a", "/b"], "what is as it was is in it too");
+    assert_eq!(page.apps.keys().collect::<Vec<_>>(), ["/a", "/b"], "the snapshot includes unchanged apps");
 }
 
 #[tokio::test]
-async fn who_comes_back_is_told_what_it_missed() {
+async fn resumed_stream_sends_missed_changes() {
     let world = World::new();
     world.run(app("/a", 1)).await;
     world.run(app("/b", 1)).await;
@@ -98,13 +98,13 @@ async fn who_comes_back_is_told_what_it_missed() {
     assert!(!again.last.whole, "{:?}", again.last);
     assert_eq!(again.last.gone_apps, ["/a"]);
     assert_eq!(again.apps.keys().collect::<Vec<_>>(), ["/b", "/c"]);
-    assert_eq!(again.last.deployments.len(), 2, "those that it had are as they were");
-    // Too long ago: all of it, once more.
+    assert_eq!(again.last.deployments.len(), 2, "earlier deployments are not resent");
+    // The events are no longer available, so a snapshot is sent.
     world.fake.forget_events();
     let whole = Page::open(&world, Some(&id)).await;
     assert!(whole.last.whole);
     assert_eq!(whole.apps.keys().collect::<Vec<_>>(), ["/b", "/c"]);
-    // So for who knows another cluster, or a time that this one has not seen: its directory was emptied, or is older.
+    // The same for an ID from another cluster or from the future, as after a reset or restore.
     let (cluster, index) = id.split_once('-').unwrap();
     for stranger in ["x", "1-1", &format!("feed-{index}"), &format!("{cluster}-999999")] {
         assert!(Page::open(&world, Some(stranger)).await.last.whole, "{stranger}");

@@ -1,4 +1,4 @@
-//! Log levels, looked at and changed.
+//! Reading and setting log levels.
 
 use crate::Config;
 use crate::shared::logging::{Level, Logging};
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-/// Levels that nobody logs by.
+/// A fake that only records the levels.
 #[derive(Debug, Default)]
 pub(crate) struct Levels(Mutex<BTreeMap<String, (String, Option<Duration>)>>);
 
@@ -28,7 +28,7 @@ impl Logging for Levels {
 }
 
 #[tokio::test]
-async fn levels_are_shown_and_set() {
+async fn gets_and_sets_levels() {
     let levels = Arc::new(Levels::default());
     let config = Config { logging: Some(Arc::<Levels>::clone(&levels)), ..Config::default() };
     let world = World::with(Fake::new(), config);
@@ -58,11 +58,11 @@ async fn levels_are_shown_and_set() {
         assert_eq!(refused.status, 422, "{body}");
         assert_eq!(refused.json()["details"][0]["path"], path, "{body}");
     }
-    assert_eq!(world.ask("GET /logging", Value::Null).await.json(), shown, "nothing of it was done");
+    assert_eq!(world.ask("GET /logging", Value::Null).await.json(), shown, "invalid requests change nothing");
 }
 
 #[tokio::test]
-async fn a_program_whose_log_cannot_be_changed_says_so() {
+async fn returns_404_without_logging_support() {
     let world = World::new();
     for line in ["GET /logging", "POST /logging"] {
         let answer = world.ask(line, Value::Null).await;

@@ -1,4 +1,4 @@
-//! Over real sockets: more strangers than there is room for, and faults in the middle of an answer.
+//! Overload and handler panics, over real sockets.
 
 use super::served::{Served, get, post};
 use crate::Config;
@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// A small request that changes something, and one that asks.
+/// Asserts that a read and a small write succeed.
 async fn is_at_work(served: &Served, n: u32) {
     let ping = served.exchange(&get("/ping", "")).await;
     assert!(ping.starts_with("HTTP/1.1 200"), "{n}: {ping}");
@@ -21,13 +21,13 @@ async fn is_at_work(served: &Served, n: u32) {
 
 async fn connect(address: SocketAddr, text: &str) -> TcpStream {
     let mut stream = TcpStream::connect(address).await.unwrap();
-    // One that was closed already for others takes no bytes.
+    // The write fails if the connection was already evicted.
     let _ = stream.write_all(text.as_bytes()).await;
     stream
 }
 
 #[tokio::test]
-async fn a_full_house_is_still_at_work() {
+async fn serves_requests_at_connection_limit() {
     let limits = Limits { connections_max: 64, connections_per_address_max: 48, ..Limits::default() };
     let served = Served::start(World::new(), limits).await;
     let body = "POST /v2/apps HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n{";
@@ -42,7 +42,7 @@ async fn a_full_house_is_still_at_work() {
 }
 
 #[tokio::test]
-async fn thousands_of_readers_leave_room_for_requests() {
+async fn subscriber_limit_leaves_capacity_for_requests() {
     let readers_max = ReadersMax { all: 40, per_address: 20 };
     let world = World::with(Fake::new(), Config { readers_max, ..Config::default() });
     let served = Served::start(world, Limits { connections_max: 128, ..Limits::default() }).await;
@@ -57,13 +57,13 @@ async fn thousands_of_readers_leave_room_for_requests() {
             reading.push(stream);
         } else {
             assert!(head.starts_with("HTTP/1.1 503") && head.contains("retry-after: "), "{head}");
-            assert!(head.contains("too many readers of events"), "{head}");
+            assert!(head.contains("too many event subscribers"), "{head}");
             refused += 1;
         }
     }
     assert_eq!((reading.len(), refused), (20, 980));
     is_at_work(&served, 0).await;
-    // Those who leave make room.
+    // Disconnecting frees slots.
     drop(reading.split_off(10));
     for n in 1.. {
         is_at_work(&served, n).await;
@@ -73,12 +73,12 @@ async fn thousands_of_readers_leave_room_for_requests() {
         if head == *b"HTTP/1.1 200" {
             break;
         }
-        assert!(n < 100, "nobody was noticed to have left");
+        assert!(n < 100, "the disconnects were not detected");
     }
 }
 
 #[tokio::test]
-async fn the_reader_that_is_furthest_behind_makes_room() {
+async fn evicts_slowest_subscriber() {
     let readers_max = ReadersMax { all: 2, per_address: 2 };
     let world = World::with(Fake::new(), Config { readers_max, ..Config::default() });
     let served = Served::start(world, Limits::default()).await;
@@ -92,30 +92,30 @@ async fn the_reader_that_is_furthest_behind_makes_room() {
         }
         bytes
     });
-    // More than sockets hold for one who takes nothing.
+    // Exceed the socket buffers of the subscriber that does not read.
     for n in 0..100 {
         let mut body = app(&format!("/a{n}"), 0);
         body["env"] = serde_json::json!({ "A": "x".repeat(100_000), "B": "x".repeat(100_000) });
         assert_eq!(served.world.ask("POST /v2/apps", body).await.status, 201);
     }
     for n in 0.. {
-        assert!(n < 1000, "nobody is found to be behind");
+        assert!(n < 1000, "no subscriber was evicted");
         let mut newcomer = connect(served.address, &ask).await;
         let mut head = [0; 12];
         newcomer.read_exact(&mut head).await.unwrap();
         if head == *b"HTTP/1.1 200" {
             break;
         }
-        // The one that reads needs a moment for it, too.
+        // Let the active subscriber catch up.
         tokio::task::yield_now().await;
     }
-    assert!(!reading.is_finished(), "the one that reads is left alone");
+    assert!(!reading.is_finished(), "the active subscriber must not be evicted");
     let mut chunk = vec![0; 1 << 16];
     while let Ok(1..) = lazy.read(&mut chunk).await {}
 }
 
 #[tokio::test]
-async fn long_bodies_that_do_not_arrive_keep_nobody_from_a_change() {
+async fn stalled_large_bodies_do_not_block_writes() {
     let world = World::with(Fake::new(), Config { bodies_bytes_max: 8 << 20, ..Config::default() });
     let served = Served::start(world, Limits::default()).await;
     let (most, rest) = (3 << 20, 1 << 20);
@@ -136,7 +136,7 @@ async fn long_bodies_that_do_not_arrive_keep_nobody_from_a_change() {
         assert!(answer == *b"HTTP/1.1 503" || answer == [0; 12], "{}", String::from_utf8_lossy(&answer));
         refused += 1;
     }
-    assert!(held.len() <= 2 && refused >= 18, "{} are held, {refused} refused", held.len());
+    assert!(held.len() <= 2 && refused >= 18, "{} held, {refused} rejected", held.len());
     is_at_work(&served, 0).await;
     drop(held);
     for n in 1.. {
@@ -146,12 +146,12 @@ async fn long_bodies_that_do_not_arrive_keep_nobody_from_a_change() {
             assert!(answer.starts_with("HTTP/1.1 4"), "{answer}");
             break;
         }
-        assert!(n < 100, "what was held is not given back");
+        assert!(n < 100, "the body budget was not released");
     }
 }
 
 #[tokio::test]
-async fn a_request_that_panics_is_answered_and_the_next_one_too() {
+async fn handler_panic_returns_500_and_server_continues() {
     let served = Served::start(World::new(), Limits::default()).await;
     let long = format!("{{{}\"id\":\"/g\"}}", " ".repeat(100_000));
     for request in [get("/v2/apps", ""), post("/v2/groups", &long, "")] {
@@ -163,7 +163,7 @@ async fn a_request_that_panics_is_answered_and_the_next_one_too() {
 }
 
 #[tokio::test]
-async fn a_long_body_is_worked_on_by_a_thread_of_its_own() {
+async fn large_body_is_handled_on_blocking_thread() {
     #[derive(Debug, Default)]
     struct Threads(std::sync::Mutex<Vec<std::thread::ThreadId>>);
     impl crate::shared::logging::Logging for Threads {
@@ -183,11 +183,11 @@ async fn a_long_body_is_worked_on_by_a_thread_of_its_own() {
     }
     let here = std::thread::current().id();
     let seen: Vec<bool> = threads.0.lock().unwrap().iter().map(|it| *it == here).collect();
-    assert_eq!(seen, [true, false], "whether it was this runtime's one worker");
+    assert_eq!(seen, [true, false], "whether each request ran on the runtime's only worker");
 }
 
 #[tokio::test]
-async fn only_members_are_believed_for_whom_they_ask() {
+async fn trusts_forwarded_for_only_from_servers() {
     let lies = "X-Forwarded-For: 10.9.9.9\r\nX-Marathon-Via: 1.1 m2:8080\r\n";
     let leader = Served::start(World::new(), Limits::default()).await;
     leader.leads();
@@ -206,13 +206,13 @@ async fn only_members_are_believed_for_whom_they_ask() {
         told.split("\"clientIp\":\"").nth(1).unwrap().split('"').next().unwrap().to_owned()
     };
     assert_eq!(is_asked_through(&leader).await, "127.0.0.1");
-    // Whoever passes requests on without a member's certificate is a client as any other.
+    // A proxy without a server certificate is an ordinary client.
     let other = Served::start(World::new(), Limits::default()).await;
     other.follows(Some(leader.address.to_string()));
     assert_eq!(is_asked_through(&other).await, "127.0.0.1");
-    // A member says who its client is, whatever that says.
+    // A server reports the real client address, ignoring the client's own header.
     let follower = Served::start(World::new(), Limits::default()).await;
     follower.follows(Some(leader.address.to_string()));
     follower.world.fake.set_way(leader.address.to_string(), leader.members.clone());
-    assert_eq!(is_asked_through(&follower).await, "127.0.0.1 via member 2");
+    assert_eq!(is_asked_through(&follower).await, "127.0.0.1 via server 2");
 }
