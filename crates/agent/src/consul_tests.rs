@@ -1,4 +1,4 @@
-//! What an agent does to its Consul, on one made up here.
+//! Tests of Consul synchronization against a mock.
 
 use super::*;
 use model::catalog::Gone;
@@ -9,12 +9,12 @@ use std::sync::{Arc, Mutex};
 #[derive(Clone, Default)]
 struct Made {
     entries: Arc<Mutex<BTreeMap<String, Service>>>,
-    /// What the servers know.
+    /// The Consul servers' catalog.
     known: Arc<Mutex<BTreeMap<String, Service>>>,
-    /// The agent can tell its servers nothing, and does not say so.
+    /// The Consul agent silently fails to sync with its servers.
     cut: Arc<Mutex<bool>>,
     away: Arc<Mutex<bool>>,
-    /// It answers no to entries of this name.
+    /// Registrations with this name are rejected.
     picky: Option<&'static str>,
     calls: Arc<Mutex<Vec<String>>>,
 }
@@ -59,7 +59,7 @@ impl Registry for Made {
 
     async fn deregister(&self, id: &str) -> Result<(), Error> {
         self.answer(format!("deregister {id}"))?;
-        // Of what it does not have it tells nobody.
+        // Removing an unknown service does not trigger a sync.
         if self.entries.lock().unwrap().remove(id).is_some() {
             self.pass_on();
         }
@@ -86,7 +86,7 @@ fn order(revision: u64, services: &[Service]) -> Order {
     Order { revision, generation: 9, owner, wish }
 }
 
-/// A keeper at work on a made-up Consul.
+/// The sync task running against the mock.
 struct Desk {
     made: Made,
     orders: watch::Sender<Option<Order>>,
@@ -119,24 +119,24 @@ impl Desk {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_wished_is_written_once_and_then_only_read() {
+async fn registers_once_then_only_reads() {
     let mut desk = Desk::new(Made::default());
     let web = service(1, "web", 1);
     assert_eq!(desk.order(order(1, std::slice::from_ref(&web))).await, Input::Published { revision: 1 });
     assert_eq!(desk.calls(), ["list", "register web", "catalog"]);
     for _ in 0..3 {
         assert_eq!(desk.answers.recv().await.unwrap(), Input::Published { revision: 1 });
-        assert_eq!(desk.calls(), ["list", "catalog"], "at rest nothing is written (INV-C5)");
+        assert_eq!(desk.calls(), ["list", "catalog"], "nothing is written in the steady state");
     }
     desk.made.entries.lock().unwrap().clear();
     desk.answers.recv().await.unwrap();
-    assert_eq!(desk.made.names(), ["web"], "what others delete comes back");
+    assert_eq!(desk.made.names(), ["web"], "a registration deleted by someone else is restored");
     assert_eq!(desk.order(order(2, &[])).await, Input::Published { revision: 2 });
     assert_eq!(desk.made.names(), [] as [&str; 0]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn entries_of_others_stay() {
+async fn keeps_foreign_registrations() {
     let made = Made::default();
     let foreign = Service { id: "db".into(), meta: BTreeMap::new(), ..service(7, "db", 0) };
     let neighbour = Service { id: "n2".into(), ..service(8, "web", 0) };
@@ -150,18 +150,18 @@ async fn entries_of_others_stay() {
     desk.order(order(2, &[])).await;
     assert_eq!(desk.made.names(), ["db", "web"]);
     let neighbour = Writer::Named(NodeId::new("n2"));
-    assert_eq!(desk.written, BTreeSet::from([neighbour.clone()]), "the cluster is asked about it");
+    assert_eq!(desk.written, BTreeSet::from([neighbour.clone()]), "the other writer is reported to the cluster");
 
     let mut last = order(3, &[]);
     last.wish.gone = Gone { as_of: 9, writers: BTreeSet::from([neighbour]) };
     desk.order(last).await;
-    assert_eq!(desk.made.names(), ["db"], "of what is gone nobody else takes care");
+    assert_eq!(desk.made.names(), ["db"], "registrations of a removed node are cleaned up");
     desk.order(order(4, &[])).await;
     assert_eq!(desk.written, BTreeSet::new());
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_consul_that_is_away_is_told_when_it_is_back() {
+async fn retries_until_consul_is_available() {
     let made = Made::default();
     *made.away.lock().unwrap() = true;
     let mut desk = Desk::new(made);
@@ -180,7 +180,7 @@ async fn a_consul_that_is_away_is_told_when_it_is_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nobody_is_said_to_be_found_before_consuls_servers_know_it() {
+async fn reports_published_only_after_catalog_sync() {
     let mut desk = Desk::new(Made::default());
     *desk.made.cut.lock().unwrap() = true;
     let web = service(1, "web", 1);
@@ -192,19 +192,19 @@ async fn nobody_is_said_to_be_found_before_consuls_servers_know_it() {
     assert_eq!(answer, Input::PublishFailed { reason });
     assert_eq!(desk.calls(), ["list", "register web", "catalog", "register web", "catalog"]);
     *desk.made.cut.lock().unwrap() = false;
-    assert_eq!(desk.answers.recv().await.unwrap(), Input::Published { revision: 1 }, "it is told once more");
+    assert_eq!(desk.answers.recv().await.unwrap(), Input::Published { revision: 1 }, "the registration is retried");
 
     *desk.made.cut.lock().unwrap() = true;
-    let Input::PublishFailed { reason } = desk.order(order(2, &[])).await else { panic!("it is named still") };
+    let Input::PublishFailed { reason } = desk.order(order(2, &[])).await else { panic!("the catalog should still list the service") };
     assert!(reason.contains("still name"), "{reason}");
     assert_eq!(desk.made.names(), [] as [&str; 0]);
     *desk.made.cut.lock().unwrap() = false;
     assert_eq!(desk.answers.recv().await.unwrap(), Input::Published { revision: 2 });
-    assert_eq!(desk.made.known.lock().unwrap().len(), 0, "it is told once more, though its agent has dropped it");
+    assert_eq!(desk.made.known.lock().unwrap().len(), 0, "the removal is retried although the Consul agent has dropped the service");
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_others_wrote_later_stays_also_where_consuls_servers_have_not_heard_of_it() {
+async fn keeps_newer_registration_missing_from_catalog() {
     let mut desk = Desk::new(Made::default());
     *desk.made.cut.lock().unwrap() = true;
     let newer = service(1, "web", 99);
@@ -215,7 +215,7 @@ async fn what_others_wrote_later_stays_also_where_consuls_servers_have_not_heard
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_entry_that_consul_refuses_does_not_hold_up_the_others() {
+async fn rejected_registration_does_not_block_others() {
     let mut desk = Desk::new(Made { picky: Some("bad"), ..Made::default() });
     let answer = desk.order(order(1, &[service(1, "bad", 1), service(2, "web", 1)])).await;
     assert!(matches!(answer, Input::PublishFailed { .. }));
@@ -223,7 +223,7 @@ async fn an_entry_that_consul_refuses_does_not_hold_up_the_others() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_storm_is_written_at_fifty_a_second() {
+async fn rate_limits_registration_bursts() {
     let services: Vec<Service> = (0..200).map(|n| service(n, "web", 1)).collect();
     let mut desk = Desk::new(Made::default());
     let begun = Instant::now();

@@ -1,4 +1,4 @@
-//! Whole container configurations, as they go to the engine.
+//! Tests of the complete container configurations sent to Docker.
 
 use super::*;
 use model::protocol::PARAMETERS;
@@ -40,7 +40,7 @@ fn made(spec: AppSpec, ports: &[u16]) -> Result<Value, SpecError> {
     Ok(bodies[0].1.clone())
 }
 
-/// What the tests' operator allows.
+/// The Docker options that the test node allows.
 const GRANTED: &[&str] = &[
     "network=host",
     "cap-add=NET_ADMIN",
@@ -55,12 +55,12 @@ const GRANTED: &[&str] = &[
     "security-opt",
 ];
 
-/// The containers by name.
+/// Returns each container's name and configuration.
 fn all_made(spec: AppSpec, ports: &[u16]) -> Result<Vec<(String, Value)>, SpecError> {
     made_with(spec, ports, LogBound::Engine)
 }
 
-/// The same on a node where logs may have a bound.
+/// Like `all_made`, with a log size limit.
 fn made_with(spec: AppSpec, ports: &[u16], log: LogBound) -> Result<Vec<(String, Value)>, SpecError> {
     let place = Place {
         cluster: CLUSTER,
@@ -79,7 +79,7 @@ fn made_with(spec: AppSpec, ports: &[u16], log: LogBound) -> Result<Vec<(String,
     Ok(pieces.into_iter().map(|it| (it.name, serde_json::to_value(it.body).unwrap())).collect())
 }
 
-/// The configuration of [`spec`] without any port.
+/// The expected configuration of [`spec`] without ports.
 fn plain() -> Value {
     let task = format!("pay_api.{}", instance());
     json!({
@@ -118,7 +118,8 @@ fn plain() -> Value {
     })
 }
 
-/// `expect` says what differs from [`plain`]: a path in the configuration, and its value; `null` for what is not there.
+/// Checks a configuration. `expect` lists the differences from [`plain`] as JSON pointers and values, with `null` for
+/// absent fields.
 fn check(what: &str, edit: impl FnOnce(&mut AppSpec), ports: &[u16], expect: &[(&str, Value)]) {
     let mut spec = spec();
     edit(&mut spec);
@@ -133,7 +134,7 @@ fn check(what: &str, edit: impl FnOnce(&mut AppSpec), ports: &[u16], expect: &[(
         }
     }
     let mut found = made(spec, ports).expect(what);
-    // It repeats ports and resources, and has a test of its own.
+    // This label repeats ports and resources, and has its own test.
     found["Labels"].as_object_mut().unwrap().remove("ekiden.footprint");
     let variables =
         |it: &Value| it["Env"].as_array().unwrap().iter().map(|it| it.as_str().unwrap().to_owned()).collect::<Vec<_>>();
@@ -145,7 +146,7 @@ fn check(what: &str, edit: impl FnOnce(&mut AppSpec), ports: &[u16], expect: &[(
 }
 
 #[test]
-fn a_container_tells_whoever_finds_it_what_it_takes() {
+fn footprint_label_records_resources_and_ports() {
     let mut spec = spec();
     spec.run.ports = vec![port(53, Protocol::Udp, None)];
     let expect = model::Footprint { resources: spec.run.resources, ports: vec![(31_007, Protocol::Udp)] };
@@ -153,14 +154,14 @@ fn a_container_tells_whoever_finds_it_what_it_takes() {
     assert_eq!(
         labels["ekiden.footprint"],
         r#"{"resources":{"cpu_milli":500,"memory_bytes":67108864,"disk_bytes":0},"ports":[[31007,"Udp"]]}"#,
-        "later versions read it"
+        "later versions must be able to read this format"
     );
     let summary = serde_json::from_value(json!({ "State": "running", "Labels": labels })).unwrap();
     assert_eq!(crate::docker::seen::listed(summary).unwrap().1.footprint, Some(expect));
 }
 
 #[test]
-fn an_app_becomes_a_container() {
+fn builds_container_from_app() {
     check("plain", |_| {}, &[], &[]);
     check(
         "args go to the image's entrypoint",
@@ -170,7 +171,7 @@ fn an_app_becomes_a_container() {
     );
     let shell: fn(&mut AppSpec) = |it| it.run.cmd = Some("serve --port $PORT0".into());
     check(
-        "cmd replaces the entrypoint by a shell",
+        "cmd replaces the entrypoint with a shell",
         shell,
         &[],
         &[("/Entrypoint", json!(["/bin/sh", "-c"])), ("/Cmd", json!(["serve --port $PORT0"]))],
@@ -180,7 +181,7 @@ fn an_app_becomes_a_container() {
 }
 
 #[test]
-fn limits_are_in_dockers_units() {
+fn converts_limits_to_docker_units() {
     let tiny: fn(&mut AppSpec) = |it| it.run.resources = Resources { cpu_milli: 1, memory_bytes: 1, disk_bytes: 0 };
     let env = |cpus: &str, mem: &str| {
         let mut env = plain()["Env"].clone();
@@ -211,7 +212,7 @@ fn limits_are_in_dockers_units() {
 }
 
 #[test]
-fn ports_are_mapped_in_the_bridge_network_only() {
+fn maps_ports_only_on_bridge_network() {
     let ports: fn(&mut AppSpec) = |it| {
         it.run.ports = vec![
             port(8080, Protocol::Tcp, Some("http")),
@@ -243,7 +244,7 @@ fn ports_are_mapped_in_the_bridge_network_only() {
 }
 
 #[test]
-fn the_environment_is_marathons_and_the_user_wins() {
+fn sets_marathon_env_and_user_values_override() {
     let mut spec = spec();
     spec.run.ports = vec![port(8080, Protocol::Tcp, Some("http-api")), port(0, Protocol::Tcp, None)];
     spec.run.env = BTreeMap::from([("HOST".into(), "mine".into()), ("EMPTY".into(), String::new())]);
@@ -290,11 +291,11 @@ fn the_environment_is_marathons_and_the_user_wins() {
     assert_eq!(made["ExposedPorts"], json!({"1026/tcp": {}, "1025/tcp": {}, "31001/tcp": {}, "1027/tcp": {}}));
     spec.run.network = Network::Host;
     let made = self::made(spec, &[31_001, 31_002]).unwrap();
-    assert!(made["Env"].as_array().unwrap().contains(&json!("PORT_10000=31002")), "by the definition's number");
+    assert!(made["Env"].as_array().unwrap().contains(&json!("PORT_10000=31002")), "named after the port definition's number");
 }
 
 #[test]
-fn volumes_and_parameters_are_checked_once_more() {
+fn revalidates_volumes_and_parameters() {
     let volume = |host_path: &str, mode| {
         Volume::Host(HostVolume { container_path: "/data".into(), host_path: host_path.into(), mode })
     };
@@ -328,7 +329,7 @@ fn volumes_and_parameters_are_checked_once_more() {
 }
 
 #[test]
-fn every_allowed_parameter_arrives() {
+fn applies_every_allowed_parameter() {
     for (key, value, path, expect) in [
         ("add-host", "db:10.0.0.9", "/HostConfig/ExtraHosts", json!(["db:10.0.0.9"])),
         ("cap-drop", "CHOWN", "/HostConfig/CapDrop", json!(["NET_RAW", "CHOWN"])),
@@ -364,7 +365,7 @@ fn every_allowed_parameter_arrives() {
     let named = Network::Container { name: "shop".into(), labels: std::collections::BTreeMap::new() };
     assert_eq!(aliased(named), Some(json!({"EndpointsConfig": {"shop": {"Links": ["db-pr-7:db"]}}})));
     assert_eq!(aliased(Network::Bridge), None);
-    assert_eq!(PARAMETERS.len(), 24, "a new parameter needs its line above");
+    assert_eq!(PARAMETERS.len(), 24, "add a case above for each new parameter");
     let mut env = plain()["Env"].clone();
     env.as_array_mut().unwrap().retain(|it| *it != "HOST=10.0.0.1");
     env.as_array_mut().unwrap().push(json!("HOST=other"));
@@ -415,14 +416,14 @@ fn every_allowed_parameter_arrives() {
 }
 
 #[test]
-fn a_container_has_the_name_that_its_app_gives_it_and_else_its_instances_id() {
+fn container_name_defaults_to_instance_id() {
     let named = |parameters: &[(&str, &str)]| {
         let mut spec = spec();
         spec.run.parameters = parameters.iter().map(|(key, value)| ((*key).into(), (*value).into())).collect();
         all_made(spec, &[]).unwrap().remove(0).0
     };
     assert_eq!(named(&[("name", "web")]), "web");
-    assert_eq!(named(&[("name", "web"), ("name", "web-2")]), "web-2", "the last one counts, as with Docker");
+    assert_eq!(named(&[("name", "web"), ("name", "web-2")]), "web-2", "the last one wins, as in Docker");
     assert_ne!(named(&[]), "web");
 }
 
@@ -439,7 +440,7 @@ fn the_process_limit_grows_with_memory() {
 }
 
 #[test]
-fn the_nodes_own_log_driver_counts_unless_logs_are_bounded() {
+fn uses_node_log_driver_unless_logs_are_limited() {
     let log = |parameters: &[(&str, &str)], bound| {
         let mut spec = spec();
         spec.run.parameters = parameters.iter().map(|(key, value)| ((*key).into(), (*value).into())).collect();
@@ -450,7 +451,7 @@ fn the_nodes_own_log_driver_counts_unless_logs_are_bounded() {
     assert_eq!(log(&[], LogBound::Engine), Ok(Value::Null));
     assert_eq!((log(&[], strict), log(&[], usual)), (Ok(bounded("json-file")), Ok(bounded("json-file"))));
     assert_eq!(log(&[("log-driver", "local")], strict), Ok(bounded("local")));
-    assert_eq!(log(&[("log-driver", "local")], usual), Ok(json!({"Type": "local"})), "the app knows what it wants");
+    assert_eq!(log(&[("log-driver", "local")], usual), Ok(json!({"Type": "local"})), "the app's setting wins");
     for parameter in [("log-driver", "journald"), ("log-opt", "max-size=1g"), ("log-opt", "max-file=99")] {
         assert!(log(&[parameter], LogBound::Engine).is_ok() && log(&[parameter], usual).is_ok());
         assert!(log(&[parameter], strict).unwrap_err().contains("where logs are bounded"), "{parameter:?}");
@@ -458,7 +459,7 @@ fn the_nodes_own_log_driver_counts_unless_logs_are_bounded() {
 }
 
 #[test]
-fn what_was_fetched_is_mounted_out_of_the_sandbox_and_nothing_else() {
+fn mounts_fetched_files_only_from_sandbox() {
     let volume = |host_path: &str| {
         Volume::Host(HostVolume { container_path: "/c".into(), host_path: host_path.into(), mode: VolumeMode::Ro })
     };
@@ -476,7 +477,7 @@ fn what_was_fetched_is_mounted_out_of_the_sandbox_and_nothing_else() {
 }
 
 #[test]
-fn a_link_out_of_the_sandbox_is_not_mounted() {
+fn rejects_symlink_out_of_sandbox() {
     let scratch = std::env::temp_dir().join(format!("ekiden-spec-{}", std::process::id()));
     let dirs = Dirs::new(&scratch);
     let sandbox = dirs.sandbox(instance(), "");
@@ -495,7 +496,7 @@ fn a_link_out_of_the_sandbox_is_not_mounted() {
 }
 
 #[test]
-fn volumes_of_every_kind_are_mounted() {
+fn mounts_every_volume_kind() {
     let persistent =
         |path: &str, mode| Volume::Persistent(PersistentVolume { container_path: path.into(), size_mib: 10, mode });
     let dir = format!("/agent/volumes/{}", instance());
@@ -555,7 +556,7 @@ fn volumes_of_every_kind_are_mounted() {
 }
 
 #[test]
-fn what_cannot_be_run_says_why() {
+fn rejects_missing_image_and_invalid_network() {
     let refused = |edit: fn(&mut AppSpec)| {
         let mut spec = spec();
         edit(&mut spec);
@@ -593,7 +594,7 @@ fn pod_container(name: &str) -> PodContainer {
 }
 
 #[test]
-fn a_pod_is_a_network_and_its_containers() {
+fn pod_has_pause_container_and_shared_network() {
     let mut spec = spec();
     spec.run.image.clear();
     spec.run.user = Some("nobody".into());
@@ -640,7 +641,7 @@ fn a_pod_is_a_network_and_its_containers() {
     assert_eq!((at(1, "/Tty"), at(2, "/Tty")), (json!(true), Value::Null));
     assert_eq!((at(1, "/Labels/ekiden.grace-ms"), at(2, "/Labels/ekiden.grace-ms")), (json!("9000"), json!("3000")));
     assert_eq!((at(1, "/Labels/tier"), at(1, "/Labels/ekiden.container")), (json!("front"), json!("web")));
-    assert_eq!(at(1, "/Labels/ekiden.instance"), id.to_string(), "nobody can forge it");
+    assert_eq!(at(1, "/Labels/ekiden.instance"), id.to_string(), "the label cannot be forged");
     assert_eq!((at(1, "/HostConfig/PortBindings"), at(1, "/ExposedPorts")), (Value::Null, Value::Null));
     assert_eq!(at(1, "/HostConfig/Memory"), 32 << 20);
     let shared = format!("/agent/sandboxes/{id}/volume-shared");

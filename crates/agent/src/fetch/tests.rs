@@ -1,4 +1,4 @@
-//! Whole fetches from servers made up here, and archives that want out.
+//! End-to-end fetches from local test servers, and archives that try to escape the sandbox.
 
 use super::*;
 use http_client::testing::{MockProxy, proxies};
@@ -34,7 +34,7 @@ fn fetch(uri: &str) -> Fetch {
     Fetch { uri: uri.into(), extract: true, executable: false, cache: false, dest_path: None }
 }
 
-/// A server with these answers by path; counts what it was asked.
+/// Starts a server with these responses by path. Returns its address and request count.
 async fn server(answers: Vec<(&'static str, String)>) -> (String, tokio::sync::watch::Receiver<u32>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
@@ -48,7 +48,7 @@ async fn server(answers: Vec<(&'static str, String)>) -> (String, tokio::sync::w
     (address, count)
 }
 
-/// The same by TLS, as `localhost`, with a certificate of the CA that is [`CA`].
+/// Starts a TLS server for `localhost`, with a certificate issued by [`CA`].
 async fn tls_server(answers: Vec<(&'static str, String)>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -132,7 +132,7 @@ impl Desk {
 }
 
 #[tokio::test]
-async fn files_come_from_servers_under_their_names_and_are_kept_where_wanted() {
+async fn fetches_names_and_caches_files() {
     let (address, asked) = server(vec![
         ("/a/run.sh?key=secret", ok("echo hello")),
         ("/moved", redirect_to("/a/run.sh?key=secret")),
@@ -144,7 +144,7 @@ async fn files_come_from_servers_under_their_names_and_are_kept_where_wanted() {
     let run = Fetch { executable: true, ..fetch(&uri("/a/run.sh?key=secret")) };
     let moved = Fetch { dest_path: Some("sub/dir/moved".into()), ..fetch(&uri("/moved")) };
     let told = desk.fetch(&[run, moved]).await.unwrap();
-    assert_eq!(told[0], format!("fetching http://{address}/a/run.sh"), "without what may be secret");
+    assert_eq!(told[0], format!("fetching http://{address}/a/run.sh"), "the query string may be secret and is omitted");
     assert_eq!((desk.text("run.sh").as_str(), desk.mode("run.sh")), ("echo hello", 0o755));
     assert_eq!((desk.text("sub/dir/moved").as_str(), desk.mode("sub/dir/moved")), ("echo hello", 0o644));
 
@@ -152,13 +152,13 @@ async fn files_come_from_servers_under_their_names_and_are_kept_where_wanted() {
     let kept = Fetch { cache: true, ..fetch(&uri("/data")) };
     desk.fetch(std::slice::from_ref(&kept)).await.unwrap();
     desk.fetch(std::slice::from_ref(&kept)).await.unwrap();
-    assert_eq!((*asked.borrow(), desk.text("data").as_str()), (before + 1, "data"), "the second comes from here");
+    assert_eq!((*asked.borrow(), desk.text("data").as_str()), (before + 1, "data"), "the second fetch is served from the cache");
     let left: Vec<_> = std::fs::read_dir(desk.sandbox.parent().unwrap()).unwrap().collect();
-    assert_eq!(left.len(), 1, "no part of a download is left: {left:?}");
+    assert_eq!(left.len(), 1, "no partial download remains: {left:?}");
 }
 
 #[tokio::test]
-async fn https_is_verified_and_a_ca_of_one_s_own_is_trusted_where_it_is_named() {
+async fn verifies_https_and_trusts_configured_ca() {
     let address = tls_server(vec![("/data", ok("data")), ("/moved", redirect_to("/data"))]).await;
     let uri = |path: &str| fetch(&format!("https://{address}{path}"));
     let refused = Desk::new(config(Reach::Any)).fetch(&[uri("/data")]).await.unwrap_err();
@@ -171,7 +171,7 @@ async fn https_is_verified_and_a_ca_of_one_s_own_is_trusted_where_it_is_named() 
     assert_eq!((desk.text("data").as_str(), desk.text("moved").as_str()), ("data", "data"));
     let elsewhere = fetch(&format!("https://{}/data", address.replace("localhost", "127.0.0.1")));
     let refused = desk.fetch(&[elsewhere]).await.unwrap_err();
-    assert!(refused.contains("not valid for name"), "the certificate is another's: {refused}");
+    assert!(refused.contains("not valid for name"), "the certificate is for another name: {refused}");
 
     let gone = FetchConfig { ca_file: Some("/nonexistent/ca.pem".into()), ..trusting };
     let refused = Desk::new(gone).fetch(&[uri("/data")]).await.unwrap_err();
@@ -222,7 +222,7 @@ async fn bypasses_the_proxy_for_loopback_and_no_proxy() {
 }
 
 #[tokio::test]
-async fn nothing_is_fetched_from_where_it_is_not_allowed() {
+async fn rejects_disallowed_addresses_and_redirects() {
     let (metadata, asked) = server(vec![("/keys", ok("secret"))]).await;
     let (outside, _) = server(vec![
         ("/in", redirect_to(&format!("http://{metadata}/keys"))),
@@ -256,14 +256,14 @@ async fn nothing_is_fetched_from_where_it_is_not_allowed() {
     let any = Desk::new(config(Reach::Any));
     let error = any.fetch(&[fetch(&format!("http://{outside}/link-local"))]).await.unwrap_err();
     assert!(error.contains("169.254.169.254, which this node may not fetch from"), "{error}");
-    assert_eq!(*asked.borrow(), 0, "nobody came to the inner server");
+    assert_eq!(*asked.borrow(), 0, "the internal server received no request");
     let off = Desk::new(FetchConfig { enabled: false, ..config(Reach::Any) });
     let error = off.fetch(&[fetch("http://a.example/b")]).await.unwrap_err();
     assert!(error.contains("[fetch] enabled is not set"), "{error}");
 }
 
 #[tokio::test]
-async fn files_of_the_node_come_from_allowed_directories_and_no_link_leads_elsewhere() {
+async fn fetches_local_files_only_from_allowed_directories() {
     let allowed = tempfile::tempdir().unwrap();
     std::fs::write(allowed.path().join("a.txt"), "a").unwrap();
     symlink("/etc/passwd", allowed.path().join("link")).unwrap();
@@ -279,7 +279,7 @@ async fn files_of_the_node_come_from_allowed_directories_and_no_link_leads_elsew
     assert!(error.contains("it is no plain file"), "{error}");
 }
 
-/// What goes into an archive: a kind, a name, and content or target.
+/// An archive entry: type, name, and content or link target.
 type Entry = (tar::EntryType, &'static str, &'static str);
 
 fn tarred(entries: &[Entry]) -> Vec<u8> {
@@ -288,7 +288,7 @@ fn tarred(entries: &[Entry]) -> Vec<u8> {
         let mut header = tar::Header::new_gnu();
         header.set_entry_type(*kind);
         header.set_mode(0o4750);
-        // As a hostile packer writes it: unchecked.
+        // Write the name without validation, as a malicious archive would.
         header.as_gnu_mut().unwrap().name[..name.len()].copy_from_slice(name.as_bytes());
         let data = if kind.is_file() { content.as_bytes() } else { &[] };
         if !kind.is_file() {
@@ -325,12 +325,12 @@ fn unpacked(name: &str, bytes: &[u8], max_bytes: u64) -> (tempfile::TempDir, Res
     let result =
         archive::unpack(Kind::of(Path::new(name)).unwrap(), file, Path::new(name), &sandbox, &mut limits(max_bytes));
     let left: Vec<_> = std::fs::read_dir(dir.path()).unwrap().collect();
-    assert_eq!(left.len(), 1, "nothing is beside the sandbox");
+    assert_eq!(left.len(), 1, "nothing was written outside the sandbox");
     (dir, result)
 }
 
 #[test]
-fn archives_of_every_kind_are_unpacked() {
+fn unpacks_every_archive_format() {
     use tar::EntryType::{Directory, Link, Regular, Symlink};
     let plain = tarred(&[
         (Directory, "./", ""),
@@ -366,7 +366,7 @@ fn archives_of_every_kind_are_unpacked() {
             assert_eq!(std::fs::read_to_string(at(path)).unwrap(), expect, "{name} {path}");
         }
         let mode = std::fs::metadata(at("bin/run")).unwrap().permissions().mode() & 0o7777;
-        assert_eq!(mode, 0o755, "what the owner may everybody may, and no more");
+        assert_eq!(mode, 0o755, "everyone gets the owner's read and execute bits, and nothing more");
     }
     let (dir, result) = unpacked("a.zip", &zipped(&[("d/a", "a", None), ("l", "d/a", Some(0o120_777))]), 1 << 20);
     result.unwrap();
@@ -378,7 +378,7 @@ fn archives_of_every_kind_are_unpacked() {
 }
 
 #[test]
-fn names_of_any_length_are_read_and_none_fills_the_memory() {
+fn reads_long_names_with_bounded_memory() {
     let long = format!("{}/file", "d".repeat(150));
     let mut builder = tar::Builder::new(Vec::new());
     let mut header = tar::Header::new_gnu();
@@ -399,7 +399,7 @@ fn names_of_any_length_are_read_and_none_fills_the_memory() {
 }
 
 #[test]
-fn nothing_gets_out_of_the_sandbox() {
+fn rejects_entries_that_escape_sandbox() {
     use tar::EntryType::{Block, Char, Directory, Fifo, Link, Regular, Symlink};
     let hostile: [(&[Entry], &str); 14] = [
         (&[(Regular, "../out", "x")], "leads out of the sandbox"),
@@ -421,7 +421,7 @@ fn nothing_gets_out_of_the_sandbox() {
         let error = unpacked("a.tar", &tarred(entries), 1 << 20).1.unwrap_err().to_string();
         assert!(error.contains(expect), "{entries:?}: {error}");
     }
-    // What is written below a link's name is written before the link is made, to a directory; the link has no room then.
+    // Links are created last, so `l/file` makes `l` a directory and the link then conflicts with it.
     let through = tarred(&[(Symlink, "l", "d"), (Directory, "d", ""), (Regular, "l/file", "x")]);
     let error = unpacked("a.tar", &through, 1 << 20).1.unwrap_err().to_string();
     assert!(error.contains("is in the place of a directory"), "{error}");
@@ -437,7 +437,7 @@ fn nothing_gets_out_of_the_sandbox() {
 }
 
 #[test]
-fn a_second_archive_does_not_write_through_the_first_one_s_links() {
+fn second_archive_does_not_follow_links_of_first() {
     use tar::EntryType::{Link, Regular, Symlink};
     let dir = tempfile::tempdir().unwrap();
     let put = |bytes: Vec<u8>| {
@@ -456,7 +456,7 @@ fn a_second_archive_does_not_write_through_the_first_one_s_links() {
 }
 
 #[test]
-fn a_bomb_ends_at_the_limit() {
+fn decompression_bomb_stops_at_limit() {
     let dir = tempfile::tempdir().unwrap();
     let zeros = vec![0u8; 4 << 20];
     let file = dir.path().join("zeros");
@@ -475,7 +475,7 @@ fn a_bomb_ends_at_the_limit() {
 }
 
 #[tokio::test]
-async fn damaged_archives_are_said_to_be_damaged() {
+async fn reports_corrupt_archives() {
     let allowed = tempfile::tempdir().unwrap();
     let desk = Desk::new(FetchConfig { files: vec![allowed.path().to_owned()], ..config(Reach::Public) });
     for name in ["a.tgz", "a.zip", "a.txz", "a.tbz2", "a.tar", "a.gz"] {

@@ -1,4 +1,4 @@
-//! Reading of logs that are written as the engine writes them, by [`engine`].
+//! Tests of the log reader against files written by a mock of Docker's log driver.
 
 mod engine;
 mod entry;
@@ -13,15 +13,15 @@ use super::*;
 use engine::Engine;
 use model::Stream;
 
-/// More than any of these logs has.
+/// Limits that no test log reaches.
 const ALL: Limits = Limits { n_lines: usize::MAX, n_bytes: u64::MAX };
 
-/// Everything that there is now.
+/// Reads everything that is currently available.
 fn drain(reader: &mut Reader) -> Vec<Item> {
     reader.poll(ALL).unwrap().items
 }
 
-/// Of items without a gap, the lines.
+/// Returns the lines. Panics on a gap.
 fn lines(items: Vec<Item>) -> Vec<Line> {
     let line = |item| match item {
         Item::Line(line) => line,
@@ -30,7 +30,7 @@ fn lines(items: Vec<Item>) -> Vec<Line> {
     items.into_iter().map(line).collect()
 }
 
-/// Of items, what was written; a gap is in brackets.
+/// Returns each line's text, with gaps in brackets.
 fn texts(items: &[Item]) -> Vec<String> {
     let text = |item: &Item| match item {
         Item::Line(line) => line.text.clone(),
@@ -40,12 +40,12 @@ fn texts(items: &[Item]) -> Vec<String> {
     items.iter().map(text).collect()
 }
 
-/// `line 3`, `line 4`.
+/// Returns `line 3`, `line 4` and so on.
 fn numbered(numbers: std::ops::Range<u64>) -> Vec<String> {
     numbers.map(|n| format!("line {n}")).collect()
 }
 
-/// All of a log that nobody writes to any more.
+/// Reads all of a finished log.
 fn read_all(engine: &Engine, filter: Filter) -> Vec<Line> {
     let mut reader = Reader::open(&engine.path, filter).unwrap();
     reader.finish();

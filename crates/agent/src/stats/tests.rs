@@ -1,4 +1,4 @@
-//! Readings come in, measurements come out.
+//! Tests that turn readings into measurements.
 
 use super::groups::{Container, Hierarchies, Reading};
 use super::ledger::Ledger;
@@ -12,14 +12,14 @@ use std::time::{Duration, Instant};
 
 const STEP: Duration = Duration::from_secs(5);
 
-/// A node whose instances use what a test says.
+/// A node whose usage is supplied by the test.
 struct Node {
     registry: Registry,
     ledger: Ledger,
     running: BTreeMap<InstanceId, Runs>,
     container: Container,
     now: Instant,
-    /// The last measurement.
+    /// The number of the last measurement.
     number: u64,
 }
 
@@ -31,7 +31,7 @@ fn web() -> AppId {
     AppId::parse("/demo/web").unwrap()
 }
 
-/// So much processor time, and so much memory.
+/// Returns a reading with this CPU time and memory.
 fn reading(cpu_ms: u64, memory_mib: u64) -> Reading {
     let used = Usage {
         cpu_micro: Some(cpu_ms * 1_000),
@@ -55,7 +55,7 @@ impl Node {
     fn start(&mut self, instance: InstanceId, adopted: bool) {
         let runs = Runs { app: web(), cpu_milli: 500, adopted };
         self.running.insert(instance, runs.clone());
-        assert_eq!(self.ledger.keep(&self.running, 0), [instance], "it is looked for");
+        assert_eq!(self.ledger.keep(&self.running, 0), [instance], "a new instance needs a lookup");
         self.ledger.found(instance, &runs, vec![self.container.clone()], vec!["disk: none".to_owned()]);
         assert_eq!(self.ledger.keep(&self.running, 0), [], "once");
     }
@@ -65,7 +65,7 @@ impl Node {
         self.ledger.keep(&self.running, self.number * 5_000);
     }
 
-    /// Five seconds pass.
+    /// Takes a measurement five seconds after the last one.
     fn measure(&mut self, read: &[(InstanceId, Reading)]) {
         self.number += 1;
         self.now += STEP;
@@ -77,7 +77,7 @@ impl Node {
         self.ledger.asked(&query).into_iter().filter_map(|it| self.ledger.answer(it, &query)).collect()
     }
 
-    /// What is scraped of one kind.
+    /// Returns the scraped lines of one metric.
     fn scraped(&self, name: &str) -> Vec<String> {
         let text = TextEncoder::new().encode_to_string(&self.registry.gather()).unwrap();
         text.lines().filter_map(|it| Some(it.strip_prefix(name)?.to_owned())).collect()
@@ -85,7 +85,7 @@ impl Node {
 }
 
 #[test]
-fn rates_are_those_between_two_readings() {
+fn computes_rates_between_readings() {
     let mut node = Node::new();
     node.measure(&[]);
     node.start(instance(1), false);
@@ -98,15 +98,15 @@ fn rates_are_those_between_two_readings() {
     assert_eq!(told.used.cpu_micro, [None, Some(100_000), Some(1_000_000), Some(0)], "millionths of a core");
     assert_eq!(told.used.memory_bytes[1..], [Some(10 << 20), Some(30 << 20), Some(20 << 20)]);
     assert_eq!(told.used.received_bytes, [None, Some(1_000), Some(10_000), Some(0)]);
-    assert_eq!(told.used.written_bytes, [], "nobody counts it");
+    assert_eq!(told.used.written_bytes, [], "this counter is unavailable");
 
     let coarse = node.ask(1_002, 3, 1).remove(0).used;
     assert_eq!(coarse.cpu_micro, [Some(366_667)], "the mean");
-    assert_eq!(coarse.memory_bytes, [Some(30 << 20)], "the highest");
+    assert_eq!(coarse.memory_bytes, [Some(30 << 20)], "the maximum");
 }
 
 #[test]
-fn what_ran_before_the_agent_is_measured_from_its_second_reading_on() {
+fn adopted_instance_has_rates_from_second_reading() {
     let mut node = Node::new();
     node.measure(&[]);
     node.start(instance(1), true);
@@ -119,27 +119,27 @@ fn what_ran_before_the_agent_is_measured_from_its_second_reading_on() {
 }
 
 #[test]
-fn a_slot_is_given_on_and_its_counters_never_fall() {
+fn reused_slot_keeps_monotonic_counters() {
     let mut node = Node::new();
     node.measure(&[]);
     node.start(instance(1), false);
     node.start(instance(2), false);
     node.measure(&[(instance(1), reading(3_000, 10)), (instance(2), reading(1_000, 10))]);
     node.end(instance(1));
-    assert_eq!(node.scraped("ekiden_instance_memory_bytes").len(), 1, "what is gone has no memory");
-    assert_eq!(node.scraped("ekiden_instance_cpu_seconds_total").len(), 2, "what it used can still be scraped");
+    assert_eq!(node.scraped("ekiden_instance_memory_bytes").len(), 1, "a stopped instance has no memory gauge");
+    assert_eq!(node.scraped("ekiden_instance_cpu_seconds_total").len(), 2, "its counters can still be scraped");
     node.start(instance(3), false);
     node.measure(&[(instance(3), reading(500, 10)), (instance(2), reading(1_000, 10))]);
     let told = node.ask(1_001, 1, 3);
     assert_eq!(told.iter().map(|it| it.slot).collect::<Vec<_>>(), [Some(0), Some(1), Some(0)]);
     assert_eq!(told[0].ended_ms, Some(1_002 * 5_000));
-    assert!(!told[0].failed, "it was told to");
+    assert!(!told[0].failed, "a requested stop is not a failure");
     let counted = [r#"{app="/demo/web",node="n1",slot="0"} 3.5"#, r#"{app="/demo/web",node="n1",slot="1"} 1"#];
     assert_eq!(node.scraped("ekiden_instance_cpu_seconds_total"), counted);
 }
 
 #[test]
-fn an_hour_is_kept_and_nothing_of_what_is_older() {
+fn keeps_one_hour_of_history() {
     let mut node = Node::new();
     node.measure(&[]);
     node.start(instance(1), false);
@@ -158,11 +158,11 @@ fn an_hour_is_kept_and_nothing_of_what_is_older() {
     for _ in 0..=MEASUREMENTS_KEPT {
         node.measure(&[]);
     }
-    assert_eq!(node.scraped("ekiden_instance_"), Vec::<String>::new(), "and no series is left");
+    assert_eq!(node.scraped("ekiden_instance_"), Vec::<String>::new(), "no series remains");
 }
 
 #[test]
-fn failures_are_counted_also_of_what_never_was_measured() {
+fn counts_failures_of_unmeasured_instances() {
     let mut node = Node::new();
     node.measure(&[]);
     node.start(instance(1), false);
@@ -183,7 +183,7 @@ fn failures_are_counted_also_of_what_never_was_measured() {
 }
 
 #[test]
-fn a_clock_that_was_wrong_is_forgotten() {
+fn drops_future_measurements_after_clock_step() {
     let mut node = Node::new();
     node.measure(&[]);
     node.start(instance(1), false);

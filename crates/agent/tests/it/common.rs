@@ -1,4 +1,4 @@
-//! What the tests on a real engine share: a scheduler made up here, apps, and clearing up.
+//! Shared helpers for tests on a real Docker daemon: a mock scheduler, apps and cleanup.
 
 use agent::config::DockerArgs;
 use agent::{Args, LABEL_CLUSTER};
@@ -29,10 +29,10 @@ pub(crate) fn identity(role: Role) -> Identity {
     Identity::new(AUTHORITY.papers(&subject, SystemTime::now()).unwrap()).unwrap()
 }
 
-/// Whether there is an engine and an image with a shell; says so if not.
+/// Returns whether Docker and the test image are available. Prints the reason if not.
 pub(crate) fn docker_is_here() -> bool {
     if !docker(&["info"]).0 {
-        eprintln!("skipped: Docker does not answer; scripts/setup docker");
+        eprintln!("skipped: Docker is not available; run scripts/setup docker");
         return false;
     }
     make_image()
@@ -51,14 +51,14 @@ pub(crate) fn cache() -> PathBuf {
     std::env::var_os("XDG_CACHE_HOME").map_or_else(home, PathBuf::from).join("ekiden/bin")
 }
 
-/// An image of a static busybox, made here: no registry is asked.
+/// Builds the test image from a static busybox, without a registry.
 fn make_image() -> bool {
     if docker(&["image", "inspect", IMAGE]).0 {
         return true;
     }
     let busybox = cache().join("busybox");
     if !busybox.exists() {
-        eprintln!("skipped: no static busybox; scripts/setup busybox");
+        eprintln!("skipped: no static busybox; run scripts/setup busybox");
         return false;
     }
     let dir = tempfile::tempdir().unwrap();
@@ -73,16 +73,16 @@ fn make_image() -> bool {
     Command::new("sh").args(["-c", &script]).output().is_ok_and(|it| it.status.success())
 }
 
-/// Waits until something is so; fails after a while.
+/// Waits until the condition holds, and panics after a minute.
 pub(crate) async fn wait_for(what: &str, mut is_so: impl FnMut() -> bool) {
     let begun = Instant::now();
     while !is_so() {
-        assert!(begun.elapsed() < Duration::from_mins(1), "waited in vain for {what}");
+        assert!(begun.elapsed() < Duration::from_mins(1), "timed out waiting for {what}");
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
 }
 
-/// A port that is free now, outside the ranges of kernel and cluster.
+/// Returns a free port outside the kernel's and the cluster's ranges.
 pub(crate) fn free_port() -> u16 {
     static NEXT: Mutex<u16> = Mutex::new(0);
     let mut next = NEXT.lock().unwrap();
@@ -105,10 +105,10 @@ pub(crate) struct Book {
     pub(crate) strangers: Vec<model::Stranger>,
 }
 
-/// What is told next: assignments, and reservations to destroy.
+/// The next update: assignments, and reservations to destroy.
 type Change = (Vec<Assignment>, Vec<InstanceId>);
 
-/// A control plane of one, as an agent sees it.
+/// A mock single-server control plane.
 pub(crate) struct Scheduler {
     pub(crate) cluster: ClusterId,
     pub(crate) address: String,
@@ -138,7 +138,7 @@ impl Scheduler {
         InstanceId::derive(self.cluster, 1, *n)
     }
 
-    /// A new instance's assignment, with a free port for each that wants one.
+    /// Returns an assignment for a new instance, with free host ports.
     pub(crate) fn launch(&self, spec: AppSpec) -> Assignment {
         let ports = spec.run.ports.iter().map(|_| free_port()).collect();
         Assignment { ports, kill_grace_ms: 1_000, ..testing::assignment(self.instance(), spec) }
@@ -150,7 +150,7 @@ impl Scheduler {
         self.changed.send((assignments.to_vec(), vec![])).unwrap();
     }
 
-    /// The control plane has never heard of it.
+    /// Drops an instance, as if the control plane had never known it.
     pub(crate) fn forget(&self, instance: InstanceId) -> Assignment {
         self.orders.lock().unwrap().remove(&instance).unwrap()
     }
@@ -184,7 +184,7 @@ impl Scheduler {
     }
 
     pub(crate) async fn ended(&self, instance: InstanceId) -> model::End {
-        wait_for("an end", || matches!(self.seen(instance), Some(Seen::Ended(_)))).await;
+        wait_for("the instance to exit", || matches!(self.seen(instance), Some(Seen::Ended(_)))).await;
         let Some(Seen::Ended(end)) = self.seen(instance) else { unreachable!() };
         end
     }
@@ -195,13 +195,13 @@ impl Scheduler {
             address: Some("127.0.0.1".into()),
             servers: vec![self.address.clone()],
             data_dir: Some(dir.to_owned()),
-            // However full the disk is on which this is tried.
+            // Ignore how full the test host's disk is.
             docker: DockerArgs { disk_max_percent: Some(100), ..DockerArgs::default() },
             ..Args::default()
         }
     }
 
-    /// The containers of this cluster, with their states.
+    /// Returns this cluster's container IDs and states.
     pub(crate) fn containers(&self) -> Vec<String> {
         let filter = format!("label={LABEL_CLUSTER}={}", self.cluster);
         let (_, text) = docker(&["ps", "-a", "--no-trunc", "--filter", &filter, "--format", "{{.ID}} {{.State}}"]);
@@ -258,7 +258,7 @@ async fn serve(
         };
         link.send(&welcome).await.unwrap();
         while changes.try_recv().is_ok() {}
-        // Counted only now: what tests change once they know of it is told.
+        // Count the connection only now, so that changes a test makes after seeing it are delivered.
         book.lock().unwrap().connections += 1;
         let all = orders.lock().unwrap().values().cloned().collect();
         link.send(&assign(generation, (all, vec![]))).await.unwrap();
@@ -304,7 +304,7 @@ async fn serve(
     }
 }
 
-/// An agent at work; it ends with this.
+/// A running agent, which stops on drop.
 pub(crate) struct Running {
     shutdown: CancellationToken,
     task: Option<JoinHandle<Result<(), agent::Error>>>,
@@ -320,13 +320,13 @@ impl Running {
         Self { shutdown, task: Some(task) }
     }
 
-    /// Ends it in good order.
+    /// Shuts the agent down gracefully.
     pub(crate) async fn end(mut self) -> Result<(), agent::Error> {
         self.shutdown.cancel();
         self.task.take().unwrap().await.unwrap()
     }
 
-    /// Ends it as a crash does.
+    /// Aborts the agent, like a crash.
     pub(crate) async fn kill(mut self) {
         let task = self.task.take().unwrap();
         task.abort();
@@ -340,7 +340,7 @@ impl Drop for Running {
     }
 }
 
-/// An app in the bridge network with one port and a command line.
+/// Returns an app on the bridge network with one port.
 pub(crate) fn app(cmd: &str) -> AppSpec {
     let mut spec = testing::app("/test/web", 1);
     spec.run.cmd = Some(cmd.into());
@@ -350,12 +350,12 @@ pub(crate) fn app(cmd: &str) -> AppSpec {
     spec
 }
 
-/// The name of the container of an instance of [`app`].
+/// Returns the container name of an instance of [`app`].
 pub(crate) fn container_of(instance: InstanceId) -> String {
     format!("web.test.{instance}")
 }
 
-/// A web server that answers 200 at `/ok`, and sleeps well.
+/// A web server that responds with 200 at `/ok`.
 pub(crate) const WEB: &str = "mkdir -p /tmp/www; echo fine > /tmp/www/ok; exec httpd -f -p 8080 -h /tmp/www";
 
 pub(crate) fn check(kind: HealthKind) -> HealthCheck {

@@ -1,4 +1,4 @@
-//! The agent on a real Docker engine and a real Consul agent, started here.
+//! Tests of the agent against a real Docker daemon and a Consul agent that the test starts.
 
 use crate::common::{Running, Scheduler, WEB, app, check, docker_is_here, wait_for};
 use agent::ConsulConfig;
@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// A Consul agent of its own, in a directory of its own.
+/// A private Consul agent in a temporary directory.
 struct OwnConsul {
     process: Child,
     address: String,
@@ -47,7 +47,7 @@ impl OwnConsul {
         let registry = Consul::new(&self.config()).unwrap();
         let begun = Instant::now();
         while registry.list().await.is_err() {
-            assert!(begun.elapsed() < Duration::from_mins(1), "Consul does not start");
+            assert!(begun.elapsed() < Duration::from_mins(1), "Consul did not start");
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     }
@@ -55,7 +55,7 @@ impl OwnConsul {
     fn signal(&self, signal: &str) {
         let pid = self.process.id();
         assert!(Command::new("kill").args([signal, &pid.to_string()]).status().unwrap().success());
-        // On a busy machine a thread answers once more before it stops.
+        // On a busy host, a thread may respond once more before it stops.
         let stops = |thread: &std::path::Path| {
             let stat = std::fs::read_to_string(thread.join("stat")).unwrap_or_default();
             stat.rsplit_once(") ").is_none_or(|it| it.1.starts_with('T'))
@@ -66,7 +66,7 @@ impl OwnConsul {
         }
     }
 
-    /// Loses everything, as a node that is made anew.
+    /// Restarts Consul with no data, like a rebuilt node.
     async fn is_wiped(&mut self) {
         let program = std::fs::read_link(format!("/proc/{}/exe", self.process.id())).unwrap();
         self.process.kill().unwrap();
@@ -77,7 +77,7 @@ impl OwnConsul {
 }
 
 fn start(program: &std::path::Path, dir: &std::path::Path, http: u16) -> Child {
-    // In dev mode nothing is kept. Every other port is off or free.
+    // Dev mode persists nothing. All other ports are disabled or free.
     let ports = [
         ("serf-lan-port", crate::common::free_port()),
         ("serf-wan-port", crate::common::free_port()),
@@ -112,7 +112,7 @@ async fn wait_for_entries(registry: &Consul, n: usize) -> Vec<Service> {
         if entries.len() == n {
             return entries;
         }
-        assert!(begun.elapsed() < Duration::from_mins(1), "waited in vain for {n} entries; there are {entries:?}");
+        assert!(begun.elapsed() < Duration::from_mins(1), "timed out waiting for {n} entries; found {entries:?}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
@@ -123,7 +123,7 @@ fn foreign() -> Service {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn entries_come_change_and_go() {
+async fn registers_updates_and_deregisters() {
     let Some(consul) = OwnConsul::new().await else { return };
     let registry = Consul::new(&consul.config()).unwrap();
     registry.register(&foreign()).await.unwrap();
@@ -138,23 +138,23 @@ async fn entries_come_change_and_go() {
         meta,
     };
     registry.register(&ours).await.unwrap();
-    assert_eq!(entries(&registry).await, [ours.clone(), foreign()], "what was written is what is read, addresses too");
+    assert_eq!(entries(&registry).await, [ours.clone(), foreign()], "a registration round-trips, including its address");
     let changed = Service { tags: vec![], port: 0, ..ours };
     registry.register(&changed).await.unwrap();
     assert_eq!(entries(&registry).await, [changed.clone(), foreign()]);
     registry.deregister(&changed.id).await.unwrap();
     registry.deregister(&changed.id).await.unwrap();
     assert_eq!(entries(&registry).await, [foreign()]);
-    assert!(registry.deregister("../x").await.is_err(), "no id leads out of its path");
+    assert!(registry.deregister("../x").await.is_err(), "an ID cannot escape its URL path");
     consul.signal("-STOP");
     let begun = Instant::now();
     assert!(registry.list().await.is_err());
-    assert!(begun.elapsed() < Duration::from_secs(5), "a hanging Consul is given up in time");
+    assert!(begun.elapsed() < Duration::from_secs(5), "a request to a hung Consul times out");
     consul.signal("-CONT");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_serves_is_registered_and_only_that() {
+async fn registers_only_healthy_instances() {
     let Some(mut consul) = OwnConsul::new().await else { return };
     if !docker_is_here() {
         return;
@@ -178,47 +178,47 @@ async fn what_serves_is_registered_and_only_that() {
     wait_for("health", || scheduler.health(first.instance) == Some(Health::Healthy)).await;
     let healthy = Instant::now();
     let found = wait_for_entries(&registry, 3).await;
-    println!("registered {:?} after the report of health", healthy.elapsed());
+    println!("registered {:?} after becoming healthy", healthy.elapsed());
     let of_first = found.iter().find(|it| it.id == first.instance.to_string()).unwrap();
     assert_eq!((of_first.name.as_str(), of_first.port), ("web-test", first.ports[0]));
     assert_eq!(of_first.meta["ekiden-app"], "/test/web");
-    wait_for("the third to run", || scheduler.is_running(third.instance)).await;
-    assert!(!found.iter().any(|it| it.id == third.instance.to_string()), "what is not healthy is not found");
+    wait_for("the third instance to run", || scheduler.is_running(third.instance)).await;
+    assert!(!found.iter().any(|it| it.id == third.instance.to_string()), "an unhealthy instance is not registered");
 
-    // A stop: first the entry goes, then the container.
+    // On a stop, the registration is removed before the container.
     let stopped = Instant::now();
     scheduler.stop(first.instance);
     let left = wait_for_entries(&registry, 2).await;
-    println!("deregistered {:?} after the order to stop", stopped.elapsed());
+    println!("deregistered {:?} after the stop command", stopped.elapsed());
     assert!(!left.iter().any(|it| it.id == first.instance.to_string()));
-    assert!(scheduler.containers().iter().filter(|it| it.ends_with("running")).count() == 3, "it still runs then");
+    assert!(scheduler.containers().iter().filter(|it| it.ends_with("running")).count() == 3, "the container is still running");
     wait_for("removal", || scheduler.is_removed(first.instance)).await;
 
-    // Consul loses everything: what serves comes back by itself.
+    // After Consul loses its data, healthy instances are registered again.
     consul.is_wiped().await;
     let wiped = Instant::now();
     wait_for_entries(&registry, 1).await;
-    println!("registered again {:?} after Consul came back empty", wiped.elapsed());
+    println!("registered again {:?} after Consul restarted empty", wiped.elapsed());
 
-    // Consul hangs: stops and starts go on.
+    // Stops and starts continue while Consul hangs.
     consul.signal("-STOP");
     let hung = Instant::now();
     scheduler.stop(third.instance);
     wait_for("removal", || scheduler.is_removed(third.instance)).await;
-    println!("stopped {:?} after the order, with a Consul that hangs", hung.elapsed());
+    println!("stopped {:?} after the command while Consul was hung", hung.elapsed());
     let fourth = scheduler.launch(app("sleep 1000"));
     scheduler.assign(std::slice::from_ref(&fourth));
     wait_for("a start", || scheduler.is_running(fourth.instance)).await;
     consul.signal("-CONT");
     let healed = Instant::now();
     wait_for_entries(&registry, 2).await;
-    println!("registered {:?} after Consul answered again", healed.elapsed());
+    println!("registered {:?} after Consul recovered", healed.elapsed());
 
-    // A restart of the agent does not disturb what is there.
+    // Restarting the agent leaves registrations unchanged.
     let before = entries(&registry).await;
     tokio::time::sleep(Duration::from_millis(300)).await;
     agent.end().await.unwrap();
-    assert_eq!(entries(&registry).await, before, "what runs without an agent stays registered");
+    assert_eq!(entries(&registry).await, before, "instances stay registered while the agent is down");
     let _agent = Running::new(args);
     for _ in 0..100 {
         assert_eq!(entries(&registry).await, before);

@@ -1,4 +1,4 @@
-//! The agent on a real Docker engine.
+//! Tests of the agent against a real Docker daemon.
 
 use crate::common::{Running, Scheduler, WEB, app, check, container_of, docker, docker_is_here, free_port, wait_for};
 use model::protocol::{Assignment, Seen};
@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use tokio::net::{UnixListener, UnixStream};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_instance_starts_serves_dies_and_goes() {
+async fn instance_lifecycle() {
     if !docker_is_here() {
         return;
     }
@@ -46,9 +46,9 @@ async fn an_instance_starts_serves_dies_and_goes() {
     let killed = Instant::now();
     assert!(docker(&["kill", &name]).0);
     let end = scheduler.ended(first.instance).await;
-    println!("a killed container was reported {:?} after the kill was asked for", killed.elapsed());
+    println!("a killed container was reported {:?} after `docker kill`", killed.elapsed());
     assert_eq!((end.kind, end.exit_code), (EndKind::Failed, Some(137)));
-    assert_eq!(scheduler.containers().len(), 2, "it stays until its removal is ordered");
+    assert_eq!(scheduler.containers().len(), 2, "the container stays until its removal is requested");
 
     scheduler.stop(first.instance);
     scheduler.stop(second.instance);
@@ -60,7 +60,7 @@ async fn an_instance_starts_serves_dies_and_goes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn ends_are_told_apart() {
+async fn classifies_exit_reasons() {
     if !docker_is_here() {
         return;
     }
@@ -102,9 +102,9 @@ async fn ends_are_told_apart() {
         let end = scheduler.ended(*instance).await;
         println!("{end:?}");
         assert_eq!(end.kind, *kind);
-        assert!(end.message.contains(message), "{:?} should say {message:?}", end.message);
+        assert!(end.message.contains(message), "{:?} should contain {message:?}", end.message);
     }
-    wait_for("what failed starts leave to go", || scheduler.containers().len() == 3).await;
+    wait_for("cleanup of failed starts", || scheduler.containers().len() == 3).await;
     for (instance, ..) in launched {
         scheduler.stop(instance);
         wait_for("removal", || scheduler.is_removed(instance)).await;
@@ -113,7 +113,7 @@ async fn ends_are_told_apart() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_restarted_agent_finds_its_containers_as_they_were() {
+async fn restarted_agent_adopts_its_containers() {
     if !docker_is_here() {
         return;
     }
@@ -129,7 +129,7 @@ async fn a_restarted_agent_finds_its_containers_as_they_were() {
     let before = scheduler.containers();
     tokio::time::sleep(Duration::from_millis(300)).await;
     agent.end().await.unwrap();
-    assert_eq!(scheduler.containers(), before, "the agent's end leaves containers running");
+    assert_eq!(scheduler.containers(), before, "stopping the agent leaves containers running");
 
     let health = |scheduler: &Scheduler| {
         let history = &scheduler.book.lock().unwrap().history;
@@ -139,10 +139,10 @@ async fn a_restarted_agent_finds_its_containers_as_they_were() {
     let agent = Running::new(scheduler.args(dir.path()));
     wait_for("a second connection", || scheduler.book.lock().unwrap().connections == 2).await;
     wait_for("reports", || scheduler.book.lock().unwrap().history.len() >= 3).await;
-    assert!(health(&scheduler), "healthy before is healthy after");
+    assert!(health(&scheduler), "instances stay healthy across the restart");
     agent.kill().await;
 
-    // Without its directory it knows by labels.
+    // Without its data directory, the agent finds containers by their labels.
     let other = tempfile::tempdir().unwrap();
     scheduler.book.lock().unwrap().seen.clear();
     let _agent = Running::new(scheduler.args(other.path()));
@@ -153,7 +153,7 @@ async fn a_restarted_agent_finds_its_containers_as_they_were() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_renamed_container_on_a_renamed_node_is_still_the_same_instance() {
+async fn identifies_renamed_container_on_renamed_node() {
     if !docker_is_here() {
         return;
     }
@@ -171,7 +171,7 @@ async fn a_renamed_container_on_a_renamed_node_is_still_the_same_instance() {
     for it in [&kept, &orphan] {
         assert!(docker(&["rename", &container_of(it.instance), &format!("by-hand-{}", it.instance)]).0);
     }
-    // Somebody else's container has the name meanwhile.
+    // An unrelated container has taken the old name.
     let impostor = container_of(kept.instance);
     assert!(docker(&["create", "--name", &impostor, crate::common::IMAGE, "true"]).0);
     scheduler.forget(orphan.instance);
@@ -185,10 +185,10 @@ async fn a_renamed_container_on_a_renamed_node_is_still_the_same_instance() {
         book.strangers.iter().map(|it| (it.instance, it.app.clone(), it.node.clone(), it.running)).collect::<Vec<_>>()
     };
     let expect = vec![(orphan.instance, "/test/web".to_owned(), "another-name".to_owned(), true)];
-    wait_for("the other to be told", || stranger(&scheduler) == expect).await;
-    assert_eq!(scheduler.containers(), before, "nothing was ended, nothing made");
+    wait_for("the orphan to be reported", || stranger(&scheduler) == expect).await;
+    assert_eq!(scheduler.containers(), before, "no container was stopped or created");
 
-    // What is ordered is done, whatever its container is called.
+    // Stop commands work regardless of the container's name.
     let removal = Assignment { stop: true, started: true, spec: None, ..orphan.clone() };
     scheduler.assign(&[removal]);
     scheduler.stop(kept.instance);
@@ -196,13 +196,13 @@ async fn a_renamed_container_on_a_renamed_node_is_still_the_same_instance() {
         wait_for("removal", || scheduler.is_removed(it.instance)).await;
     }
     assert_eq!(scheduler.containers(), [] as [&str; 0]);
-    wait_for("no strangers", || stranger(&scheduler).is_empty()).await;
-    assert!(docker(&["rm", &impostor]).0, "what is not ours was not touched");
+    wait_for("no orphans", || stranger(&scheduler).is_empty()).await;
+    assert!(docker(&["rm", &impostor]).0, "the unrelated container was left alone");
     agent.end().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_hanging_engine_degrades_the_node_and_ends_nothing() {
+async fn hung_docker_degrades_node_without_stopping_instances() {
     if !docker_is_here() {
         return;
     }
@@ -220,18 +220,18 @@ async fn a_hanging_engine_degrades_the_node_and_ends_nothing() {
     scheduler.assign(std::slice::from_ref(&second));
     let begun = Instant::now();
     wait_for("the node to be degraded", || scheduler.book.lock().unwrap().degraded.is_some()).await;
-    println!("degraded {:?} after the engine began to hang", begun.elapsed());
+    println!("degraded {:?} after Docker hung", begun.elapsed());
     assert!(scheduler.is_running(first.instance));
     assert!(!matches!(scheduler.seen(second.instance), Some(Seen::Ended(_))));
     hanging.store(false, Ordering::Relaxed);
     let healed = Instant::now();
     wait_for("the second instance", || scheduler.is_running(second.instance)).await;
-    println!("running {:?} after the engine answered again", healed.elapsed());
-    wait_for("the node to be well", || scheduler.book.lock().unwrap().degraded.is_none()).await;
+    println!("running {:?} after Docker recovered", healed.elapsed());
+    wait_for("the node to recover", || scheduler.book.lock().unwrap().degraded.is_none()).await;
     assert_eq!(scheduler.containers().len(), 2);
 }
 
-/// The engine's socket behind one that can be made to hang: what comes in then waits, as at an engine that is stopped.
+/// Proxies Docker's socket. While the flag is set, new connections hang as they would with a stopped daemon.
 fn hangable_docker(socket: &Path) -> Arc<AtomicBool> {
     let listener = UnixListener::bind(socket).unwrap();
     let hanging = Arc::new(AtomicBool::new(false));
@@ -253,18 +253,18 @@ fn hangable_docker(socket: &Path) -> Arc<AtomicBool> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_second_agent_on_a_directory_is_refused() {
+async fn rejects_second_agent_on_same_directory() {
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
     let _agent = Running::new(scheduler.args(dir.path()));
-    wait_for("the first", || scheduler.book.lock().unwrap().connections == 1).await;
+    wait_for("the first agent", || scheduler.book.lock().unwrap().connections == 1).await;
     let second = Running::new(scheduler.args(dir.path())).end().await;
     let message = second.unwrap_err().to_string();
     assert!(message.contains("another agent runs with the directory"), "{message}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "a measurement of two minutes, not a promise: cargo test -p agent --test docker -- --ignored --nocapture"]
-async fn fifty_containers_take_as_long_as_a_bare_client_needs() {
+#[ignore = "a two-minute benchmark: cargo test -p agent --test it fifty_containers -- --ignored --nocapture"]
+async fn starts_fifty_containers_as_fast_as_bare_client() {
     use bollard::query_parameters::{CreateContainerOptions, StartContainerOptions};
     use futures::StreamExt;
     const N: usize = 50;
@@ -323,7 +323,7 @@ async fn fifty_containers_take_as_long_as_a_bare_client_needs() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn options_of_docker_arrive_where_the_operator_allows_them() {
+async fn applies_only_allowed_docker_options() {
     if !docker_is_here() {
         return;
     }
@@ -354,15 +354,15 @@ async fn options_of_docker_arrive_where_the_operator_allows_them() {
         docker(&["inspect", "--format", what, &container_of(instance)]).1.trim().to_owned()
     };
     let (_, own) = docker(&["info", "--format", "{{.LoggingDriver}}"]);
-    assert_eq!(inspect("{{.HostConfig.LogConfig.Type}}", plain.instance), own.trim(), "the engine's own driver counts");
+    assert_eq!(inspect("{{.HostConfig.LogConfig.Type}}", plain.instance), own.trim(), "Docker's default log driver is used");
     assert_eq!(
         inspect("{{json .HostConfig.LogConfig}}", set.instance),
         r#"{"Type":"local","Config":{"max-size":"1m"}}"#
     );
-    // The image has no program that could tell: the kernel says it of the container's process.
+    // The image has no tool for this, so read the process's capabilities from `/proc`.
     let status = std::fs::read_to_string(format!("/proc/{}/status", inspect("{{.State.Pid}}", set.instance))).unwrap();
     let effective = status.lines().find_map(|it| it.strip_prefix("CapEff:"));
-    assert_eq!(effective.map(str::trim), Some("0000000000001000"), "NET_ADMIN alone is left");
+    assert_eq!(effective.map(str::trim), Some("0000000000001000"), "only NET_ADMIN remains");
     for (it, asked) in [(&denied, "'cap-add=SYS_ADMIN'"), (&on_host, "'network=host'")] {
         let end = scheduler.ended(it.instance).await;
         assert_eq!(end.kind, EndKind::NotStarted);
@@ -376,7 +376,7 @@ async fn options_of_docker_arrive_where_the_operator_allows_them() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_container_is_called_as_its_app_says_and_is_found_by_its_labels() {
+async fn uses_custom_container_name() {
     if !docker_is_here() {
         return;
     }
@@ -392,7 +392,7 @@ async fn a_container_is_called_as_its_app_says_and_is_found_by_its_labels() {
     let label = "{{index .Config.Labels \"ekiden.instance\"}}";
     assert_eq!(docker(&["inspect", "--format", label, &name]).1.trim(), first.instance.to_string());
 
-    // Another one of that name is not started, under no name at all, and takes nothing away from the first.
+    // A second instance with the same name fails to start and does not affect the first.
     let second = scheduler.launch(spec);
     scheduler.assign(&[first.clone(), second.clone()]);
     let end = scheduler.ended(second.instance).await;
@@ -404,12 +404,12 @@ async fn a_container_is_called_as_its_app_says_and_is_found_by_its_labels() {
     assert_eq!(docker(&["inspect", "--format", "{{.State.Running}}", &name]).1.trim(), "true");
     scheduler.stop(first.instance);
     wait_for("removal", || scheduler.is_removed(first.instance)).await;
-    assert!(!docker(&["inspect", &name]).0, "it is gone");
+    assert!(!docker(&["inspect", &name]).0, "the container was removed");
     agent.end().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn logs_are_bounded_where_the_operator_demands_it() {
+async fn applies_configured_log_limit() {
     if !docker_is_here() {
         return;
     }
@@ -428,14 +428,14 @@ async fn logs_are_bounded_where_the_operator_demands_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn containers_named_by_an_earlier_release_are_neither_doubled_nor_restarted() {
+async fn adopts_containers_with_legacy_names() {
     if !docker_is_here() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
     let mut spec = app("exec sleep 1000");
     spec.policy.health_checks = vec![check(HealthKind::Command { value: "true".into() })];
-    // The earlier agent was stopped before it could report either, and had started only the first.
+    // The previous agent stopped before reporting either container, and had started only the first.
     let launched = [scheduler.launch(spec.clone()), scheduler.launch(spec)];
     let names = launched.each_ref().map(|it| it.instance.to_string());
     let cluster = format!("--label={}={}", agent::LABEL_CLUSTER, scheduler.cluster);

@@ -1,4 +1,4 @@
-//! What instances leave behind, on a real Docker engine: kept before their containers go.
+//! Tests on a real Docker daemon that failure diagnostics are saved before containers are removed.
 
 use crate::common::{Running, Scheduler, WEB, app, check, docker_is_here, wait_for};
 use model::{CheckPort, Evidence, Health, HealthKind, InstanceId};
@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 impl Scheduler {
-    /// What the agent told last of what the instance left behind.
+    /// Returns the diagnostics in the instance's latest report.
     fn evidence(&self, instance: InstanceId) -> Option<Arc<Evidence>> {
         let book = self.book.lock().unwrap();
         book.history.iter().rev().find(|it| it.1.instance == instance)?.1.evidence.clone()
@@ -26,13 +26,13 @@ fn file(dir: &Path, instance: InstanceId) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_dies_leaves_all_that_it_wrote_to_the_last_byte() {
+async fn captures_output_up_to_exit() {
     if !docker_is_here() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
     let agent = Running::new(scheduler.args(dir.path()));
-    // Ended by itself, at once, and removed as soon as that is told.
+    // These exit immediately and are removed as soon as that is reported.
     let script = "i=0; while test $i -lt 500; do i=$((i+1)); echo line $i; done; echo -n the last word; exit 3";
     let dead: Vec<_> = (0..8).map(|_| scheduler.launch(app(script))).collect();
     scheduler.assign(&dead);
@@ -58,7 +58,7 @@ async fn who_dies_leaves_all_that_it_wrote_to_the_last_byte() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_is_stopped_leaves_the_answer_of_its_health_check() {
+async fn captures_last_health_check_response() {
     if !docker_is_here() {
         return;
     }
@@ -69,7 +69,7 @@ async fn who_is_stopped_leaves_the_answer_of_its_health_check() {
     sick.policy.health_checks = vec![model::HealthCheck { grace_ms: 0, interval_ms: 100, ..check(kind) }];
     let sick = scheduler.launch(sick);
     scheduler.assign(std::slice::from_ref(&sick));
-    wait_for("an answer that is none", || {
+    wait_for("a failed health check", || {
         let book = scheduler.book.lock().unwrap();
         let says_404 = |it: &model::CheckResult| it.last_failure_cause.as_ref().is_some_and(|it| it.contains("404"));
         matches!(book.seen.get(&sick.instance), Some(model::protocol::Seen::Running { checks, .. })
@@ -86,7 +86,7 @@ async fn who_is_stopped_leaves_the_answer_of_its_health_check() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_log_that_nobody_can_read_and_a_disk_that_takes_nothing_hold_nothing_up_for_ever() {
+async fn unreadable_log_or_unwritable_disk_does_not_block_removal() {
     if !docker_is_here() {
         return;
     }
@@ -111,5 +111,5 @@ async fn a_log_that_nobody_can_read_and_a_disk_that_takes_nothing_hold_nothing_u
     scheduler.stop(unkept.instance);
     wait_for("removal", || scheduler.is_removed(unkept.instance)).await;
     let evidence = scheduler.told(unkept.instance).await;
-    assert_eq!(evidence.lines[0].text, "heard", "what there is is told");
+    assert_eq!(evidence.lines[0].text, "heard", "diagnostics are reported even if they cannot be saved");
 }

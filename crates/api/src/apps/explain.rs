@@ -1,4 +1,4 @@
-//! `GET /v3/…/explain`: why an app, a deployment, an instance or a node is as it is, and what would help.
+//! `GET /v3/…/explain`: explains the state of an app, deployment, instance or node, and suggests fixes.
 
 use crate::context::Api;
 use crate::transport::error::{Error, Missing};
@@ -9,7 +9,7 @@ use cluster::DeploymentId;
 use control::ControlPlane;
 use wire::to_wire;
 
-/// `GET /v3/apps/{id}/explain`: pods are explained as well. What would help is tried, which may take a while.
+/// `GET /v3/apps/{id}/explain`, which also works for pods. Suggestions are tested in a dry run, which may be slow.
 pub(crate) async fn app(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let (state, now) = (api.state().await?, api.control.moment());

@@ -1,4 +1,4 @@
-//! `/v2/groups`: groups with all that is in them.
+//! `/v2/groups`: groups and their contents.
 
 use super::apps::{apps_below, embed_of, list_of};
 use crate::context::Api;
@@ -26,7 +26,7 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
     Ok(answer(api, request, tree, state).await)
 }
 
-/// `GET /v2/groups/{id}/apps?embed=`: the apps in it, at any depth.
+/// `GET /v2/groups/{id}/apps?embed=`: the group's apps, at any depth.
 pub(crate) async fn apps(api: &Api, request: &Request) -> Result<Response, Error> {
     let path = path_of(request)?;
     let state = api.state().await?;
@@ -36,7 +36,7 @@ pub(crate) async fn apps(api: &Api, request: &Request) -> Result<Response, Error
     Ok(api.definitions.answer(pieces, state, embed, api.control.moment()).await)
 }
 
-/// `GET /v2/groups/{id}/versions`: those of the tree in which the group was there, newest first.
+/// `GET /v2/groups/{id}/versions`: the tree versions in which the group existed, newest first.
 pub(crate) async fn versions(api: &Api, request: &Request) -> Result<Response, Error> {
     let path = path_of(request)?;
     let state = api.state().await?;
@@ -66,7 +66,7 @@ pub(crate) async fn create(api: &Api, request: &Request) -> Result<Response, Err
     let Asked { state, path, change, warnings, .. } = asked(api, request).await?;
     drop(state);
     let GroupChange::Put(update) = change else {
-        return Err(Error::Argument("only a PUT can scale a group, or make it what it was".to_owned()));
+        return Err(Error::Argument("scaling a group or restoring a version requires PUT".to_owned()));
     };
     let applied = api.submit(request, Command::PutGroup { update, absent: true, force }).await?;
     let mut response = deployment_result(StatusCode::CREATED, &applied);
@@ -102,7 +102,7 @@ pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error>
     Ok(response)
 }
 
-/// `PUT /v2/groups/{id}/versions/{version}?force=`: makes the group what it was then.
+/// `PUT /v2/groups/{id}/versions/{version}?force=`: restores the group to that version.
 pub(crate) async fn restore(api: &Api, request: &Request) -> Result<Response, Error> {
     let force = request.query.flag("force", false)?;
     let (path, version) = (path_of(request)?, parse_version(&request.params.name)?);
@@ -111,8 +111,7 @@ pub(crate) async fn restore(api: &Api, request: &Request) -> Result<Response, Er
     Ok(deployment_result(StatusCode::OK, &with_version_of(applied, current)))
 }
 
-/// The answer to a change of a group, which has its own version where nothing was changed: that of one of its apps would
-/// be older than what was answered before.
+/// Reports the group's own version for a no-op change. An app's version could be older than one returned earlier.
 fn with_version_of(applied: Applied, current: Version) -> Applied {
     let is_idle = |it: &Event| match it {
         Event::DeploymentStarted { deployment } => deployment.changes.is_empty() && deployment.groups.is_empty(),
@@ -121,7 +120,7 @@ fn with_version_of(applied: Applied, current: Version) -> Applied {
     if applied.events.iter().any(is_idle) { Applied { version: Some(current), ..applied } } else { applied }
 }
 
-/// `PATCH /v2/groups/{id}`: Marathon's only use of it is `enforceRole`.
+/// `PATCH /v2/groups/{id}`, which Marathon only uses for `enforceRole`.
 pub(crate) async fn patch(api: &Api, request: &Request) -> Result<Response, Error> {
     let path = path_of(request)?;
     let warnings = from_wire::group_patch(&path, &request.object()?)?;
@@ -147,11 +146,11 @@ fn check_there(state: &State, path: &PathId) -> Result<(), Error> {
     }
 }
 
-/// What a request asks of a group, and the snapshot that it was read against.
+/// A parsed group request and the state it was parsed against.
 struct Asked {
     state: Arc<State>,
     path: PathId,
-    /// The version that the group had then.
+    /// The group's version in that state.
     current: Version,
     change: GroupChange,
     warnings: Vec<Warning>,
@@ -171,7 +170,7 @@ async fn asked(api: &Api, request: &Request) -> Result<Asked, Error> {
     Ok(Asked { state, path, current, change, warnings })
 }
 
-/// Whether nodes allow what the apps of a group ask for; `place` is where the group stands in the input.
+/// Checks that nodes allow the Docker options of a group's apps. `place` is the group's path in the input.
 fn check_granted(place: &str, group: &GroupUpdate, state: &State) -> Result<(), Problems> {
     let mut problems = Problems::default();
     for (n, app) in group.apps.iter().flatten().enumerate() {
@@ -187,7 +186,7 @@ fn check_granted(place: &str, group: &GroupUpdate, state: &State) -> Result<(), 
     if problems.is_empty() { Ok(()) } else { Err(problems) }
 }
 
-/// What a change would do: it is applied to a copy of the cluster.
+/// Applies `command` to a copy of the state and returns the deployment steps.
 fn rehearse(
     api: &Api,
     request: &Request,
@@ -208,7 +207,7 @@ async fn answer(api: &Api, request: &Request, tree: Tree, state: Arc<State>) -> 
     api.definitions.answer(tree.pieces(embed), state, embed.app, api.control.moment()).await
 }
 
-/// What is asked for. Where no part of a group is named, all are.
+/// Parses `embed`. If it names no part of a group, all parts are included.
 fn embed(query: &Query) -> GroupEmbed {
     let words: Vec<&str> = query.all("embed").collect();
     let names = |it: &str| words.contains(&it);

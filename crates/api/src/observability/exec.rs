@@ -1,8 +1,8 @@
-//! `GET /v3/instances/{instance}/exec`: a command inside of a container, over a WebSocket.
+//! `GET /v3/instances/{instance}/exec`: runs a command in a container over a WebSocket.
 //!
-//! Each message is binary, and its first byte says what it is about, as in Kubernetes' `channel.k8s.io`: 0 what the command
-//! reads, 1 and 2 what it writes to stdout and stderr, 3 how it ended ([`v3::ExecEnd`] as JSON), 4 another size of its
-//! terminal ([`v3::TerminalSize`] as JSON), 255 and 0 that there is nothing more to read.
+//! Messages are binary, and the first byte selects the channel, as in Kubernetes' `channel.k8s.io`: 0 is stdin, 1
+//! stdout, 2 stderr, 3 the exit status ([`v3::ExecEnd`] as JSON) and 4 a terminal resize ([`v3::TerminalSize`] as
+//! JSON). 255 followed by 0 closes stdin.
 
 use crate::context::Api;
 use crate::transport::connection::watch::Watch;
@@ -29,20 +29,20 @@ use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use wire::words::word;
 use wire::{to_wire, v3};
 
-/// What runs where no command is named: a comfortable shell, if the image has one.
+/// The default command: bash if the image has it, otherwise sh.
 const SHELL: [&str; 3] = ["/bin/sh", "-c", "command -v bash >/dev/null 2>&1 && exec bash || exec sh"];
 
-/// A command line has no more words, nor bytes: it is a line that somebody types.
+/// Limits on the command line's arguments and total size.
 const WORDS_MAX: usize = 256;
 const COMMAND_BYTES_MAX: usize = 16 << 10;
 
-/// The client hears so often that the connection is well. Whether it is there itself, TCP finds out: one that reads nothing
-/// for an hour, because somebody looks at a page of the output, is there.
+/// Ping interval. Dead clients are detected by TCP alone, because a live one may read nothing for an hour while the
+/// user views a page of output.
 const PING_EVERY: Duration = Duration::from_secs(20);
 /// How long a client may take to read the rest of the output and disconnect. Closing earlier would discard that output.
 const HANGS_UP_WITHIN: Duration = Duration::from_hours(1);
 
-/// No message is longer: a terminal sends keys, a pipe what fits into its buffer.
+/// Message size limit. Input arrives as keystrokes or pipe-sized chunks.
 const MESSAGE_BYTES_MAX: usize = 1 << 20;
 
 type Socket = WebSocketStream<TokioIo<Upgraded>>;
@@ -63,14 +63,14 @@ pub(crate) async fn run(api: &Api, request: &Request) -> Result<Response, Error>
     }
     let (accept, upgrade) = handshake(request).ok_or(Error::NoWebSocket)?;
     let seated = api.readers.sit(request.address, None::<Watch>)?;
-    // Others learn of it first: whatever comes of it, it is known who wanted what.
+    // Record the attempt in the log first, whatever its outcome.
     let words: Vec<_> = query.command.iter().map(|it| word(it)).collect();
     let command = bound_text(words.join(" "));
     api.control.submit(principal(request)?, Command::Enter { instance: instance.id, command }).await?;
     let mut conversation = api.control.exec(node, query).await.map_err(Error::NotRun)?;
     let first = loop {
         match conversation.hear.next().await {
-            // The engine takes its time.
+            // Docker is still starting the command.
             Some(FromExec::Alive) => {}
             first => break first,
         }
@@ -78,7 +78,7 @@ pub(crate) async fn run(api: &Api, request: &Request) -> Result<Response, Error>
     match first {
         Some(FromExec::Started) => {}
         Some(FromExec::Failed { reason }) => return Err(Error::NotRun(reason)),
-        _ => return Err(Error::NotRun(format!("the agent of {node} hung up: is it of an earlier version?"))),
+        _ => return Err(Error::NotRun(format!("the agent on {node} closed the connection: it may be too old to support exec"))),
     }
     let (shutdown, unknown) = (api.shutdown.clone(), api.until_unknown(&request.visitor));
     tokio::spawn(async move {
@@ -102,19 +102,19 @@ pub(crate) async fn run(api: &Api, request: &Request) -> Result<Response, Error>
     Ok(response)
 }
 
-/// Who asks. A browser's WebSocket has no headers of its own, so that a page says it in the address, where there are no
-/// tokens.
+/// Returns the caller. Browsers cannot set WebSocket headers, so without tokens the user name may come from the `as`
+/// parameter.
 fn principal(request: &Request) -> Result<Principal, Error> {
     let asks = request.principal();
     let is_unnamed = matches!(&asks, Principal::User { name, .. } if name.is_empty());
     match request.query.first("as").filter(|it| is_unnamed && !it.is_empty()) {
         None => Ok(asks),
         Some(name) if Principal::is_name(name) => Ok(Principal::named(request.peer.clone(), name)),
-        Some(_) => Err(Error::Argument("parameter 'as' must be a name, as the header 'Ekiden-User' has it".to_owned())),
+        Some(_) => Err(Error::Argument("parameter 'as' must be a valid user name, as in the 'Ekiden-User' header".to_owned())),
     }
 }
 
-/// The answer to the client's key, and its connection once that is sent; nothing where it asks for no WebSocket.
+/// Returns the accept key and the pending upgrade, or `None` if this is not a WebSocket request.
 fn handshake(request: &Request) -> Option<(HeaderValue, OnUpgrade)> {
     let is = |name, value: &str| {
         request.headers.get(name).is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(value.as_bytes()))
@@ -126,7 +126,7 @@ fn handshake(request: &Request) -> Option<(HeaderValue, OnUpgrade)> {
     Some((HeaderValue::from_str(&derive_accept_key(key.as_bytes())).ok()?, request.upgrade.clone()?))
 }
 
-/// What is to be run. All that is wrong is told at once.
+/// Parses the exec parameters, reporting all errors together.
 fn query(request: &Request, instance: InstanceId) -> Result<ExecQuery, Error> {
     let mut wrong = Vec::new();
     let given = &request.query;
@@ -134,8 +134,8 @@ fn query(request: &Request, instance: InstanceId) -> Result<ExecQuery, Error> {
     let n_bytes: usize = command.iter().map(String::len).sum();
     if command.len() > WORDS_MAX || n_bytes > COMMAND_BYTES_MAX || command.iter().any(|it| it.contains('\0')) {
         wrong.push(format!(
-            "parameter 'command' is one word of the command line, of {WORDS_MAX} words and {COMMAND_BYTES_MAX} bytes at \
-             most, without NUL"
+            "parameter 'command' takes one argument each time, up to {WORDS_MAX} arguments and {COMMAND_BYTES_MAX} \
+             bytes in total, without NUL characters"
         ));
     }
     if command.is_empty() {
@@ -154,7 +154,7 @@ fn query(request: &Request, instance: InstanceId) -> Result<ExecQuery, Error> {
     let terminal = given.flag("tty", false)?.then_some(size);
     let text = |name| given.first(name).filter(|it| !it.is_empty()).map(str::to_owned);
     let container = text("container").unwrap_or_default();
-    // It becomes a part of an address on the node.
+    // The name becomes part of a URL on the node.
     if !is_container_name(&container) {
         wrong.push("parameter 'container' must be the name of one of the pod's containers".to_owned());
     }
@@ -164,13 +164,13 @@ fn query(request: &Request, instance: InstanceId) -> Result<ExecQuery, Error> {
     Ok(ExecQuery { instance, container, command, user: text("user"), terminal })
 }
 
-/// Passes on what either side says, until one of them ends.
+/// Relays messages in both directions until either side closes.
 async fn converse(socket: Socket, conversation: Conversation, seated: &Seated) {
     let (mut to_client, mut from_client) = socket.split();
     let Conversation { say, mut hear } = conversation;
     let up = async {
         while let Some(word) = next_word(&mut from_client).await {
-            // Who does not read any more may still write.
+            // A command that has closed its stdin may still produce output.
             if let Some(word) = word {
                 let _ = say.send(word).await;
             }
@@ -186,7 +186,7 @@ async fn converse(socket: Socket, conversation: Conversation, seated: &Seated) {
                     Some(FromExec::Ended { code }) => break v3::ExecEnd { exit_code: Some(code), message: None },
                     Some(FromExec::Failed { reason }) => break v3::ExecEnd { exit_code: None, message: Some(reason) },
                     None => {
-                        let reason = "the connection to the node's agent broke".to_owned();
+                        let reason = "the connection to the node's agent was lost".to_owned();
                         break v3::ExecEnd { exit_code: None, message: Some(reason) };
                     }
                 },
@@ -196,7 +196,7 @@ async fn converse(socket: Socket, conversation: Conversation, seated: &Seated) {
                 return;
             }
         };
-        let end = serde_json::to_vec(&end).expect("our own types print");
+        let end = serde_json::to_vec(&end).expect("the exit status always serializes");
         if to_client.send(on_channel(3, &end)).await.is_ok() {
             let _ = to_client.close().await;
         }
@@ -207,7 +207,7 @@ async fn converse(socket: Socket, conversation: Conversation, seated: &Seated) {
         () = &mut up => return,
         () = seated.gone() => return,
     }
-    // What is hung up on while it still sends loses what it has not read yet.
+    // Wait for the client to close. Closing while it still sends would discard the output it has not read.
     tokio::select! {
         _ = timeout(HANGS_UP_WITHIN, up) => {}
         () = seated.gone() => {}
@@ -218,7 +218,8 @@ fn on_channel(channel: u8, bytes: &[u8]) -> Message {
     Message::Binary([&[channel], bytes].concat().into())
 }
 
-/// What the client says next, if it is of any meaning; nothing at its end.
+/// Reads the client's next message. The outer `None` means that it closed, and the inner one that the message is
+/// ignored.
 async fn next_word(from_client: &mut SplitStream<Socket>) -> Option<Option<ToExec>> {
     let message = from_client.next().await?.ok()?;
     let bytes = match message {

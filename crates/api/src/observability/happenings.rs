@@ -1,8 +1,8 @@
-//! `GET /v3/events`, and `GET /v3/deployments/{deployment}/events`: what happens, in sentences.
+//! `GET /v3/events` and `GET /v3/deployments/{deployment}/events`: human-readable event streams.
 //!
-//! Every member tells it from its own log, so that a change of the leader ends no stream. A reader that comes back with
-//! `Last-Event-ID`, to whichever member, goes on behind it; where what it missed is forgotten it is told so, or how the
-//! deployment is by now.
+//! Every server serves these from its own log, so a leader change does not end a stream. A client can resume on any
+//! server with `Last-Event-ID`. If events it missed are no longer available, it gets a reset event or the deployment's
+//! current status.
 
 use super::logs::moment_ns;
 use crate::context::Api;
@@ -27,18 +27,18 @@ use std::time::Duration;
 use tokio::time::Instant;
 use wire::{time, to_wire, v3};
 
-/// The id of the last event of a deployment: whoever comes back with it has all.
+/// The ID of a deployment's final event. A client that resumes with it has seen everything.
 const END: &str = "end";
-/// Longer than any deployment waits for anybody.
+/// Effectively no timeout.
 const FOR_EVER: Duration = Duration::from_hours(24 * 365);
-/// A stream that ended with this member's office is opened anew after so long.
+/// Delay before resubscribing after this server loses leadership.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
-/// So long a member that is behind waits until it has what the others have.
+/// How long a lagging server waits to catch up.
 const BEHIND_MAX: Duration = Duration::from_secs(1);
-/// No more last events are asked for at once.
+/// The largest allowed `tail`.
 const TAIL_MAX: usize = 10_000;
 
-/// Opens a stream of what happens in a deployment.
+/// Streams a deployment's events.
 pub(crate) async fn of_deployment(api: &Api, request: &Request) -> Result<Response, Error> {
     if !request.accepts("text/event-stream") {
         return Err(Error::NotAcceptable);
@@ -46,12 +46,12 @@ pub(crate) async fn of_deployment(api: &Api, request: &Request) -> Result<Respon
     let id = id(request)?;
     let last = request.headers.get("last-event-id").map(|it| it.to_str().unwrap_or_default());
     if last == Some(END) {
-        // Browsers come back until they are told that there is nothing more.
+        // Browsers keep reconnecting until they get a 204.
         return Ok(StatusCode::NO_CONTENT.into_response());
     }
     let resume = last.map(Position::asked).transpose()?;
     if !is_heard_of(api, id).await? {
-        // By the leader, if there is such a one; this member is behind.
+        // This server may be lagging, so check with a linearizable read.
         find(&*api.state().await?, id)?;
     }
     let state = api.recent().await?;
@@ -73,13 +73,13 @@ pub(crate) async fn of_cluster(api: &Api, request: &Request) -> Result<Response,
     }
     let Asked { wanted, tail, after, follow } = asked(api, request)?;
     let looks_back = !follow || tail.is_some() || wanted.since.is_some();
-    // What was acknowledged before is told as well. Where nobody leads, it is what this member has.
+    // Include all acknowledged changes. Without a leader, fall back to the local state.
     let _ = tokio::time::timeout(BEHIND_MAX, api.state()).await;
     let unheard_of = api.newest_before(after).await;
     let after = unheard_of.map(Position::behind).or(after);
     let from = match (unheard_of, after) {
         (Some(newest), _) => newest,
-        // Entries are told whole: the one in which the reader stopped is asked for again.
+        // An entry can hold several events, so request the last entry again.
         (None, Some(after)) => after.index.saturating_sub(1),
         (None, None) if looks_back => 0,
         (None, None) => api.recent().await?.index(),
@@ -89,13 +89,13 @@ pub(crate) async fn of_cluster(api: &Api, request: &Request) -> Result<Response,
     if let Some(through) = unheard_of {
         reader.note(EventItem::Gap { through });
     }
-    // Who comes back shall miss nothing.
+    // A resuming client must not miss any events.
     reader.catch_up(if after.is_some() { usize::MAX } else { tail.unwrap_or(TAIL_MAX) });
     reader.is_done |= !follow;
     Ok(reader.answer())
 }
 
-/// Which events somebody asks for.
+/// The parameters of `GET /v3/events`.
 struct Asked {
     wanted: Wanted,
     tail: Option<usize>,
@@ -103,7 +103,7 @@ struct Asked {
     follow: bool,
 }
 
-/// All that is wrong is told at once.
+/// Parses the parameters, reporting all errors together.
 fn asked(api: &Api, request: &Request) -> Result<Asked, Error> {
     let (mut wrong, given) = (Vec::new(), &request.query);
     let mut wanted = Wanted { node: given.first("node").map(str::to_owned), ..Wanted::default() };
@@ -115,7 +115,7 @@ fn asked(api: &Api, request: &Request) -> Result<Asked, Error> {
         if to_wire::TYPES.contains(&kind) {
             wanted.kinds.insert(kind.to_owned());
         } else {
-            wrong.push(format!("parameter 'type' must be one of {}, it is '{kind}'", to_wire::TYPES.join(", ")));
+            wrong.push(format!("parameter 'type' must be one of {}; got '{kind}'", to_wire::TYPES.join(", ")));
         }
     }
     if let Some(text) = given.first("since") {
@@ -123,7 +123,8 @@ fn asked(api: &Api, request: &Request) -> Result<Asked, Error> {
         wanted.since = moment_ns(text, now_ns).map(|it| Timestamp(it / 1_000_000));
         if wanted.since.is_none() {
             wrong.push(format!(
-                "parameter 'since' must be a moment such as 2026-11-28T12:00:00Z or a time ago such as 10m, it is '{text}'"
+                "parameter 'since' must be a timestamp such as 2026-11-28T12:00:00Z or a duration such as 10m; got \
+                 '{text}'"
             ));
         }
     }
@@ -141,24 +142,24 @@ fn asked(api: &Api, request: &Request) -> Result<Asked, Error> {
     }
 }
 
-/// What somebody is told of.
+/// The subject of a stream.
 enum About {
-    /// What happens in one deployment, and to the instances of its apps.
+    /// One deployment and the instances of its apps.
     Deployment {
         id: DeploymentId,
         name: String,
         apps: BTreeSet<String>,
-        /// It has ended: what its apps do now is not of it.
+        /// Set once it has finished, after which its apps' events are excluded.
         is_over: bool,
     },
-    /// All that is wanted.
+    /// All events that match the filter.
     Cluster(Wanted),
 }
 
-/// Which events somebody wants; all where nothing is said.
+/// An event filter. The default matches everything.
 #[derive(Default)]
 struct Wanted {
-    /// About this app or group, or what is in it.
+    /// Matches this app, or this group and its contents.
     below: Option<PathId>,
     node: Option<String>,
     kinds: BTreeSet<String>,
@@ -178,17 +179,16 @@ impl Wanted {
 struct Reader {
     api: Api,
     about: About,
-    /// Behind this it has not been told anything.
+    /// The position that the client resumes after.
     resume: Option<Position>,
     items: BoxStream<'static, EventItem>,
-    /// The last entry that was looked at.
+    /// The index of the last entry processed.
     last: u64,
-    /// Ready when a deployment has ended, and all that can be is known of it.
+    /// Resolves when the deployment has finished and its diagnostics have arrived.
     end: BoxFuture<'static, Option<Arc<State>>>,
     ready: VecDeque<Bytes>,
-    /// It is told in lines of JSON, and not as server-sent events.
+    /// Whether to send JSON lines instead of server-sent events.
     is_lines: bool,
-    /// Nothing more comes.
     is_done: bool,
     heartbeat: tokio::time::Interval,
     seated: Seated,
@@ -230,7 +230,7 @@ impl Reader {
         streamed(kind, frames)
     }
 
-    /// The next bytes to send; `None` at the end.
+    /// Returns the next bytes to send, or `None` at the end.
     async fn next(&mut self) -> Option<Bytes> {
         loop {
             if let Some(text) = self.ready.pop_front() {
@@ -275,7 +275,7 @@ impl Reader {
             EventItem::Happened(happened) => self.tell(&happened),
             EventItem::Gap { through } => {
                 self.last = through;
-                // Who asks for all that is remembered misses nothing.
+                // Only a resuming client needs to know about the gap.
                 if self.resume.is_some() && matches!(self.about, About::Cluster(_)) {
                     let (at, message) =
                         (time::print(self.api.control.now()), "older events are no longer kept".to_owned());
@@ -284,7 +284,7 @@ impl Reader {
                     self.push("reset", &Position::behind(through).to_string(), &event);
                 }
             }
-            // It comes back, and goes on behind what it has.
+            // The client reconnects and resumes.
             EventItem::Lagged => self.is_done = true,
         }
     }
@@ -304,7 +304,7 @@ impl Reader {
                     let ends = is_own && told.kind == to_wire::DEPLOYMENT_ENDED;
                     *is_over |= ends;
                     let is_of_app = || told.instance.is_some() && told.app.as_ref().is_some_and(|it| apps.contains(it));
-                    // Its result says how it ended.
+                    // The final `result` event reports the outcome.
                     !*is_over && (is_own || is_of_app())
                 }
             };
@@ -318,7 +318,8 @@ impl Reader {
         }
     }
 
-    /// Tells the last `n_max` of all that has happened. Events are told before the state that has them is shown.
+    /// Queues the last `n_max` events that are already available. Events are published before the state that includes
+    /// them.
     fn catch_up(&mut self, n_max: usize) {
         while let Some(Some(item)) = self.items.next().now_or_never() {
             self.note(item);
@@ -326,7 +327,7 @@ impl Reader {
         }
     }
 
-    /// Tells the result.
+    /// Queues the deployment's result.
     fn finish(&mut self, state: &State) {
         self.catch_up(usize::MAX);
         if let About::Deployment { id, .. } = &self.about

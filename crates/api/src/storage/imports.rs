@@ -115,7 +115,7 @@ fn validate(name: SnapshotName, spec: &AppSpec, nodes: &[NodeId], stores: &Store
     }
 }
 
-/// Why an app cannot read a snapshot.
+/// Returns why the app cannot load the snapshot, if it cannot.
 fn mismatch(snapshot: &DataSnapshot, spec: &AppSpec) -> Option<String> {
     let id = &spec.id;
     if snapshot.volumes.is_empty() {

@@ -1,4 +1,4 @@
-//! An engine's `json-file` driver, as far as its files go: pieces, rotation, compression (moby,
+//! A mock of the files that Docker's `json-file` driver writes, with line splitting, rotation and compression (moby,
 //! `daemon/logger/copier.go` and `loggerutils/logfile.go`).
 
 use super::super::pieces::PIECE_LEN;
@@ -25,12 +25,12 @@ pub(super) struct Engine {
     max_size: usize,
     max_file: u32,
     compress: bool,
-    /// What its clock says; each entry takes a millisecond.
+    /// The current time. Each write advances it by a millisecond.
     pub(super) now_ns: u64,
 }
 
 impl Engine {
-    /// Files that are never rotated, unless it is told otherwise.
+    /// Creates a log without automatic rotation.
     pub(super) fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("c0ffee-json.log");
@@ -48,17 +48,17 @@ impl Engine {
         }
     }
 
-    /// That rotates.
+    /// Creates a log that rotates.
     pub(super) fn rotating(max_size: usize, max_file: u32) -> Self {
         Self { max_size, max_file, ..Self::new() }
     }
 
-    /// That compresses what is rotated, or does not.
+    /// Sets whether rotated files are compressed.
     pub(super) fn compressing(self, compress: bool) -> Self {
         Self { compress, ..self }
     }
 
-    /// Takes what a container has written, a line with its line feed or the last without one.
+    /// Writes a line of container output. The last line may lack its line feed.
     pub(super) fn write(&mut self, stream: Stream, text: &str) {
         for piece in Self::pieces(text) {
             self.write_entry(stream, piece, self.now_ns);
@@ -66,30 +66,30 @@ impl Engine {
         self.tick();
     }
 
-    /// Writes so many lines to its standard output, `line 0` and so on.
+    /// Writes `line 0`, `line 1` and so on to stdout.
     pub(super) fn write_numbered(&mut self, numbers: std::ops::Range<u64>) {
         for n in numbers {
             self.write(Stream::Stdout, &format!("line {n}\n"));
         }
     }
 
-    /// What the copier makes of a text; only ASCII is cut.
+    /// Splits a line as Docker's copier does. Only ASCII may be split.
     pub(super) fn pieces(text: &str) -> impl Iterator<Item = &str> {
         let line = text.strip_suffix('\n').unwrap_or(text);
         let last = line.len() / PIECE_LEN * PIECE_LEN;
-        // A line of just so many bytes is followed by its line feed alone.
+        // A line of an exact multiple of the piece size is followed by a lone line feed.
         let rest = Some(&text[last..]).filter(|it| !it.is_empty() || line.is_empty());
         (0..line.len() / PIECE_LEN).map(move |n| &line[n * PIECE_LEN..(n + 1) * PIECE_LEN]).chain(rest)
     }
 
-    /// Writes one entry, as it is.
+    /// Writes one entry without splitting it.
     pub(super) fn write_entry(&mut self, stream: Stream, text: &str, time_ns: u64) {
         let entry = entry(stream, text, time_ns);
         self.write_raw(entry.as_bytes());
         self.has_entry = true;
     }
 
-    /// Writes something, in one go, into a new file if the old one is large enough.
+    /// Writes raw bytes, rotating first if the file is full.
     pub(super) fn write_raw(&mut self, bytes: &[u8]) {
         if self.len >= self.max_size {
             self.rotate();
@@ -102,7 +102,7 @@ impl Engine {
         self.now_ns += SECOND / 1000;
     }
 
-    /// No engine rotates a file in which it has written nothing.
+    /// Docker never rotates a file without entries.
     pub(super) fn rotate_if_used(&mut self) {
         if self.has_entry {
             self.rotate();
@@ -111,7 +111,7 @@ impl Engine {
 
     pub(super) fn rotate(&mut self) {
         if self.max_file < 2 {
-            // As programs do that rotate by copying; the engine itself makes another file nowadays.
+            // Truncate in place, like copy-based rotation tools. Current Docker versions create a new file.
             self.file = OpenOptions::new().write(true).truncate(true).open(&self.path).unwrap();
             self.len = 0;
             return;
@@ -135,14 +135,14 @@ impl Engine {
     }
 }
 
-/// An entry in the driver's form, with its line feed.
+/// Formats an entry as the driver does, with its line feed.
 pub(super) fn entry(stream: Stream, text: &str, time_ns: u64) -> String {
     let log = serde_json::to_string(text).unwrap();
     let (stream, time) = (stream.name(), written(time_ns));
     format!("{{\"log\":{log},\"stream\":\"{stream}\",\"time\":\"{time}\"}}\n")
 }
 
-/// A time on the day of [`NOON`], as Go writes it: with the decimals it needs.
+/// Formats a time on the day of [`NOON`] as Go does, without trailing zeros.
 pub(super) fn written(time_ns: u64) -> String {
     let of_day = time_ns.checked_sub(NOON - 12 * 3600 * SECOND).unwrap();
     let (seconds, nanos) = (of_day / SECOND, of_day % SECOND);

@@ -1,4 +1,4 @@
-//! Entries, as Docker 20.10 has written them, and what is none.
+//! Parsing of entries as Docker 20.10 writes them, and of invalid input.
 
 use super::super::entry::{Entry, parse_time};
 use super::super::pieces::{PIECE_LEN, TEXT_LEN_MAX, cut_mark};
@@ -6,7 +6,7 @@ use super::engine::{NOON, SECOND, entry, written};
 use super::*;
 
 #[test]
-fn an_entry_is_taken_as_the_engine_writes_it() {
+fn parses_docker_entries() {
     let table: [(&str, Stream, &str, u64); 7] = [
         (
             r#"{"log":"line 2319 with \"quotes\" and \\ back \u003c\u0026\u003e é\n","stream":"stdout","time":"2026-11-28T12:27:05.962157556Z"}"#,
@@ -47,7 +47,7 @@ fn an_entry_is_taken_as_the_engine_writes_it() {
 }
 
 #[test]
-fn what_is_no_entry_is_not_taken() {
+fn rejects_invalid_entries() {
     let whole = r#"{"log":"a\n","stream":"stdout","time":"2026-11-28T12:00:00Z"}"#;
     let mut none: Vec<Vec<u8>> = (0..whole.len()).map(|n| whole.as_bytes()[..n].to_vec()).collect();
     let strange = [
@@ -65,7 +65,7 @@ fn what_is_no_entry_is_not_taken() {
     none.extend(strange.map(|it| it.as_bytes().to_vec()));
     none.push(vec![0; 4096]);
     none.push([b"{\"log\":\"\xff\n\",", &whole.as_bytes()[1..]].concat());
-    // Far too deep, which is refused without filling the stack.
+    // Deep nesting is rejected without overflowing the stack.
     none.push([b"{\"attrs\":".repeat(100_000), b"1".to_vec()].concat());
     for raw in none {
         assert_eq!(Entry::parse(&raw), None, "{}", String::from_utf8_lossy(&raw));
@@ -73,7 +73,7 @@ fn what_is_no_entry_is_not_taken() {
 }
 
 #[test]
-fn a_time_is_taken_to_the_nanosecond() {
+fn parses_times_to_the_nanosecond() {
     let table = [
         ("1970-01-01T00:00:00Z", Some(0)),
         ("1970-01-01T00:00:00.000000001Z", Some(1)),
@@ -106,7 +106,7 @@ fn a_time_is_taken_to_the_nanosecond() {
     for (text, time_ns) in table {
         assert_eq!(parse_time(text.as_bytes()), time_ns, "{text}");
     }
-    // The whole calendar in one go: every day is one later than the day before.
+    // Check the whole calendar: each valid date is one day after the previous one.
     let mut expected = 0;
     for year in 1970..2554 {
         for month in 1..=12 {
@@ -125,10 +125,10 @@ fn a_time_is_taken_to_the_nanosecond() {
 }
 
 #[test]
-fn what_is_torn_is_counted_and_skipped() {
+fn counts_and_skips_torn_entries() {
     let mut engine = Engine::new();
     engine.write_numbered(0..1);
-    // Power was cut in the middle of an entry; the disk has kept a part of it, or of its length only.
+    // Power loss during a write leaves part of an entry, or only zeros.
     engine.write_raw(br#"{"log":"los"#);
     engine.write_numbered(1..2);
     engine.write_raw(&[0; 512]);
@@ -144,7 +144,7 @@ fn what_is_torn_is_counted_and_skipped() {
 }
 
 #[test]
-fn an_entry_waits_until_it_is_complete() {
+fn waits_for_incomplete_entry() {
     let mut engine = Engine::new();
     let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
     let whole = entry(Stream::Stdout, "whole\n", NOON);
@@ -154,7 +154,7 @@ fn an_entry_waits_until_it_is_complete() {
     }
     assert_eq!(texts(&drain(&mut reader)), ["whole"]);
     assert_eq!(reader.n_unreadable(), 0);
-    // Without its line feed, it is taken when nothing more will come.
+    // An entry without a line feed is returned once the log is finished.
     engine.write_raw(whole.trim_end().as_bytes());
     assert_eq!(drain(&mut reader), []);
     reader.finish();
@@ -163,7 +163,7 @@ fn an_entry_waits_until_it_is_complete() {
 }
 
 #[test]
-fn a_long_line_is_put_together() {
+fn reassembles_long_line() {
     for len in [0, 1, PIECE_LEN - 1, PIECE_LEN, PIECE_LEN + 1, 2 * PIECE_LEN, 3 * PIECE_LEN + 7, TEXT_LEN_MAX] {
         let mut engine = Engine::new();
         let text = "x".repeat(len);
@@ -176,11 +176,11 @@ fn a_long_line_is_put_together() {
 }
 
 #[test]
-fn a_line_that_is_too_long_is_cut_and_says_so() {
+fn truncates_and_marks_overlong_line() {
     let mut engine = Engine::new();
     let n_more = 3 * PIECE_LEN + 5;
     engine.write(Stream::Stdout, &format!("{}\n", "x".repeat(TEXT_LEN_MAX + n_more)));
-    // A character is not cut in two.
+    // Truncation respects character boundaries.
     let pieces = ["x".repeat(PIECE_LEN - 1) + "é", "é".repeat(PIECE_LEN), "é".repeat(PIECE_LEN), "end\n".to_owned()];
     for piece in &pieces {
         engine.write_entry(Stream::Stdout, piece, NOON);
@@ -192,10 +192,10 @@ fn a_line_that_is_too_long_is_cut_and_says_so() {
 }
 
 #[test]
-fn long_lines_of_both_streams_are_told_apart() {
+fn separates_interleaved_long_lines_by_stream() {
     let mut engine = Engine::rotating(PIECE_LEN, 9);
     let (x, y) = ("x".repeat(PIECE_LEN), "y".repeat(PIECE_LEN));
-    // Every long piece fills a file, so that the line's pieces lie in several.
+    // Each long piece fills a file, so a line spans several files.
     let entries = [
         (Stream::Stdout, &*x),
         (Stream::Stderr, "short\n"),
@@ -216,7 +216,7 @@ fn long_lines_of_both_streams_are_told_apart() {
     let expected = ["short", &long_x, "short", &long_y, "the last, without a line feed"];
     let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
     assert!(texts(&drain(&mut reader)) == expected);
-    // What may still go on is handed out when nothing more will come.
+    // An unfinished line is returned once the log is finished.
     reader.finish();
     assert!(texts(&drain(&mut reader)) == [y]);
 }

@@ -1,16 +1,16 @@
-//! What comes: through rotations, behind, and with another reader's cursor.
+//! Following a log across rotations, when lagging, and from another reader's cursor.
 
 use super::super::pieces::PIECE_LEN;
 use super::*;
 
 #[test]
-fn rotation_loses_nothing_that_was_there_when_the_reader_was_opened() {
+fn rotation_keeps_lines_present_at_open() {
     for compress in [false, true] {
         let mut engine = Engine::rotating(1_000, 3).compressing(compress);
         engine.write_numbered(0..30);
         let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
         let first = read_all(&engine, Filter::default()).remove(0).text;
-        // All of them are rotated out before anything is read; the reader looks now and then.
+        // Rotate all of them out while the reader polls without consuming lines.
         engine.write_numbered(30..35);
         let mut items = reader.poll(Limits { n_lines: 1, n_bytes: u64::MAX }).unwrap().items;
         assert_eq!(texts(&items), [&*first]);
@@ -25,7 +25,7 @@ fn rotation_loses_nothing_that_was_there_when_the_reader_was_opened() {
 }
 
 #[test]
-fn a_file_may_be_rotated_at_any_moment_of_reading() {
+fn survives_concurrent_rotation() {
     for compress in [false, true] {
         let mut engine = Engine::rotating(2_000, 900).compressing(compress);
         let path = engine.path.clone();
@@ -49,7 +49,7 @@ fn a_file_may_be_rotated_at_any_moment_of_reading() {
 }
 
 #[test]
-fn files_that_came_and_went_unseen_are_a_gap() {
+fn reports_gap_for_missed_files() {
     for compress in [false, true] {
         let mut engine = Engine::rotating(1_000, 3).compressing(compress);
         engine.write_numbered(0..30);
@@ -58,7 +58,7 @@ fn files_that_came_and_went_unseen_are_a_gap() {
         let texts = texts(&drain(&mut reader));
         let gap = texts.iter().position(|it| it == "[some]").unwrap();
         let (before, behind) = (&texts[..gap], &texts[gap + 1..]);
-        // What was in the current file when it was opened, and more, is there to its end.
+        // The file that was current at open is read to its end.
         assert!(before.contains(&"line 29".to_owned()), "{before:?}");
         assert!(before.len() >= 30 - 12 && behind.len() >= 12, "{texts:?}");
         assert_eq!(behind, numbered(100 - behind.len() as u64..100));
@@ -66,12 +66,12 @@ fn files_that_came_and_went_unseen_are_a_gap() {
 }
 
 #[test]
-fn files_that_were_read_are_closed_however_long_a_line_waits_for_its_rest() {
+fn closes_read_files_while_line_is_incomplete() {
     let mut engine = Engine::rotating(1_000, 3);
     let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
     let mut lines_and_cursor = |engine: &Engine| {
         let n_lines = lines(drain(&mut reader)).len();
-        // The engine's three, and the one that it has just removed.
+        // The driver's three files, and the one it has just removed.
         assert!(reader.n_files() <= 4, "{}", reader.n_files());
         assert!(engine.path.exists());
         (n_lines, reader.cursor().unwrap())
@@ -90,7 +90,7 @@ fn files_that_were_read_are_closed_however_long_a_line_waits_for_its_rest() {
         assert_eq!(lines_and_cursor(&engine), (0, Cursor { delivered: 100, ..at_x }));
         engine.write_raw(&[vec![b'-'; 1_000], vec![b'\n']].concat());
     }
-    // The file in which the other line began was closed meanwhile, too.
+    // The file in which the other line started has been closed too.
     for n in 1..=100 {
         engine.write(Stream::Stdout, "end\n");
         let (n_lines, cursor) = lines_and_cursor(&engine);
@@ -101,12 +101,12 @@ fn files_that_were_read_are_closed_however_long_a_line_waits_for_its_rest() {
 }
 
 #[test]
-fn a_file_that_is_emptied_is_begun_anew() {
+fn restarts_after_truncation() {
     let mut engine = Engine::rotating(usize::MAX, 1);
     let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
     engine.write_numbered(0..10);
     assert_eq!(texts(&drain(&mut reader)), numbered(0..10));
-    // To something shorter, to something of the same length, and to something longer.
+    // The new content is shorter, the same length, and longer.
     for numbers in [10..15, 15..20, 20..40] {
         engine.rotate();
         engine.write_numbered(numbers.clone());
@@ -116,15 +116,15 @@ fn a_file_that_is_emptied_is_begun_anew() {
 }
 
 #[test]
-fn a_reader_that_is_far_behind_jumps_ahead_and_says_how_far() {
+fn lagging_reader_skips_ahead_and_reports_gap() {
     let mut engine = Engine::rotating(40_000, 5);
     engine.write_numbered(0..100);
     let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
     reader.jump_if_behind(20_000);
     engine.write_numbered(100..1000);
-    assert_eq!(texts(&drain(&mut reader)), numbered(0..1000), "not while it reads what was there before");
+    assert_eq!(texts(&drain(&mut reader)), numbered(0..1000), "no skip while reading existing history");
     engine.write_numbered(1000..1200);
-    assert_eq!(texts(&drain(&mut reader)), numbered(1000..1200), "not if it is not so far");
+    assert_eq!(texts(&drain(&mut reader)), numbered(1000..1200), "no skip below the threshold");
     engine.write_numbered(1200..2000);
     let items = drain(&mut reader);
     let Item::Gap(Gap { lines: Some(n), bytes: Some(n_bytes) }) = items[0] else { panic!("{:?}", items[0]) };
@@ -134,7 +134,7 @@ fn a_reader_that_is_far_behind_jumps_ahead_and_says_how_far() {
 }
 
 #[test]
-fn a_jump_ends_in_no_line() {
+fn skip_never_lands_inside_a_line() {
     let mut engine = Engine::new();
     engine.write_numbered(0..1);
     let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
@@ -149,7 +149,7 @@ fn a_jump_ends_in_no_line() {
     assert!(texts(&items[1..]).iter().all(|it| *it == long) && items.len() > 1);
 }
 
-/// Lines of both streams, long ones across them, in several files.
+/// Returns a log with interleaved long and short lines of both streams, across several files.
 fn woven(compress: bool) -> Engine {
     let mut engine = Engine::rotating(2 * PIECE_LEN, 20).compressing(compress);
     let (x, y) = ("x".repeat(PIECE_LEN), "y".repeat(PIECE_LEN));
@@ -177,14 +177,14 @@ fn woven(compress: bool) -> Engine {
 }
 
 #[test]
-fn a_cursor_behind_every_line_goes_on_with_the_next() {
+fn resumes_from_cursor_after_every_line() {
     for compress in [false, true] {
         let mut engine = woven(compress);
         let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
         let all = lines(drain(&mut reader));
         assert_eq!(all.len(), 9);
         if compress {
-            // What was plain under the cursor is compressed when it is sought.
+            // The cursor's file is compressed by the time of the seek.
             engine.rotate();
             engine.write_numbered(0..1);
         }
@@ -202,15 +202,15 @@ fn a_cursor_behind_every_line_goes_on_with_the_next() {
 }
 
 #[test]
-fn a_cursor_of_a_reader_that_has_one_is_as_good() {
+fn cursors_chain_across_readers() {
     let engine = woven(false);
     let all = lines(drain(&mut Reader::open(&engine.path, Filter::default()).unwrap()));
-    // Each line by another reader, with the cursor of the one before.
+    // Read each line with a new reader, from the previous reader's cursor.
     let (mut cursor, mut found) = (Cursor::default(), Vec::new());
     for _ in 0..all.len() {
         let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
         reader.seek(cursor).unwrap();
-        // A few bytes at a time, and given up in between.
+        // Read a few bytes at a time, and check the cursor in between.
         let step = Limits { n_lines: 1, n_bytes: 1 };
         let item = loop {
             if let Some(item) = reader.poll(step).unwrap().items.pop() {
@@ -228,14 +228,14 @@ fn a_cursor_of_a_reader_that_has_one_is_as_good() {
 }
 
 #[test]
-fn a_cursor_whose_file_is_gone_begins_with_the_oldest_and_a_gap() {
+fn stale_cursor_restarts_at_oldest_with_gap() {
     let mut engine = Engine::rotating(1_000, 3);
     engine.write_numbered(0..5);
     let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
     drain(&mut reader);
     let cursor = reader.cursor().unwrap();
     engine.write_numbered(5..200);
-    // The file system gives the old file's number to a new one; a cursor does not fall for it.
+    // A reused inode number must not match the old cursor.
     let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
     for cursor in [cursor, Cursor { inode: read_all(&engine, Filter::default())[0].next.inode, ..cursor }] {
         reader.seek(cursor).unwrap();
@@ -244,7 +244,7 @@ fn a_cursor_whose_file_is_gone_begins_with_the_oldest_and_a_gap() {
         assert_eq!(texts[1..], numbered(200 - (texts.len() as u64 - 1)..200));
         reader = Reader::open(&engine.path, Filter::default()).unwrap();
     }
-    // And one of another container is none of this log's.
+    // Neither must a cursor from another container's log.
     let mut other = Engine::new();
     other.now_ns += 1;
     other.write_numbered(0..300);
@@ -253,7 +253,7 @@ fn a_cursor_whose_file_is_gone_begins_with_the_oldest_and_a_gap() {
 }
 
 #[test]
-fn files_that_were_kept_under_another_name_are_the_same_log() {
+fn cursor_works_on_hard_linked_copy() {
     let mut engine = Engine::rotating(1_000, 5);
     engine.write_numbered(0..40);
     let all = read_all(&engine, Filter::default());

@@ -1,4 +1,4 @@
-//! What is there: by time, by filter, the last of it, compressed or not.
+//! Reading history by time range, filter and tail, with and without compression.
 
 use super::super::pieces::PIECE_LEN;
 use super::engine::{NOON, SECOND};
@@ -7,7 +7,7 @@ use model::pattern::Search;
 
 const MILLI: u64 = SECOND / 1000;
 
-/// One line each millisecond, in five files.
+/// Returns a log of five files with one line per millisecond.
 fn five_files(compress: bool) -> Engine {
     let mut engine = Engine::rotating(100_000, 9).compressing(compress);
     engine.write_numbered(0..6000);
@@ -15,7 +15,7 @@ fn five_files(compress: bool) -> Engine {
 }
 
 #[test]
-fn all_files_are_read_from_the_oldest_compressed_or_not() {
+fn reads_all_files_oldest_first() {
     for compress in [false, true] {
         let engine = five_files(compress);
         let items: Vec<Item> = read_all(&engine, Filter::default()).into_iter().map(Item::Line).collect();
@@ -24,7 +24,7 @@ fn all_files_are_read_from_the_oldest_compressed_or_not() {
 }
 
 #[test]
-fn history_is_what_lies_between_two_times() {
+fn filters_by_time_range() {
     for compress in [false, true] {
         let engine = five_files(compress);
         for (since, until) in [(0, 6000), (1, 2), (17, 17), (1499, 4501), (3000, 9000), (5999, 6000), (7000, 9000)] {
@@ -37,9 +37,9 @@ fn history_is_what_lies_between_two_times() {
 }
 
 #[test]
-fn history_is_found_without_reading_what_is_before_or_behind() {
+fn seeks_to_time_range_without_full_scan() {
     let mut engine = Engine::rotating(8_000_000, 3);
-    // A line a second, for six hours: four megabytes, then more in a newer file.
+    // One line per second for almost six hours, across several files.
     for n in 0..20_000 {
         engine.write(Stream::Stdout, &format!("line {n} {}\n", "-".repeat(700)));
         engine.now_ns += SECOND - MILLI;
@@ -50,19 +50,19 @@ fn history_is_found_without_reading_what_is_before_or_behind() {
     let found = lines(drain(&mut reader));
     assert_eq!(found.len(), 5);
     assert_eq!(found[0].time_ns, since_ns);
-    // One stretch at most before it, and what may be out of order at both ends.
+    // Reads at most one block before the range, plus the margin for out-of-order lines at both ends.
     assert!(reader.n_walked() < 600_000, "{}", reader.n_walked());
 }
 
 #[test]
-fn a_line_that_is_somewhat_out_of_order_is_found() {
+fn finds_slightly_out_of_order_line() {
     let mut engine = Engine::new();
     let mut write = |since_s: u64, text: &str, n: u64| {
         for n in 0..n {
             engine.write_entry(Stream::Stdout, text, NOON + since_s * SECOND + n);
         }
     };
-    // What is around it is more than one stretch long each.
+    // Each run of surrounding lines is longer than one block.
     let others = "-".repeat(1_000) + "\n";
     write(0, &others, 2_000);
     write(60, "early\n", 1);
@@ -76,7 +76,7 @@ fn a_line_that_is_somewhat_out_of_order_is_found() {
 }
 
 #[test]
-fn a_filter_looks_at_stream_and_text() {
+fn filters_by_stream_and_pattern() {
     let mut engine = Engine::new();
     engine.write(Stream::Stdout, "GET /a 200\n");
     engine.write(Stream::Stderr, "GET /b 500\n");
@@ -95,7 +95,7 @@ fn a_filter_looks_at_stream_and_text() {
 }
 
 #[test]
-fn the_last_lines_are_found_from_the_end() {
+fn tail_returns_last_lines() {
     for compress in [false, true] {
         let engine = five_files(compress);
         for n in [0, 1, 2, 99, 1500, 1501, 5999, 6000, 6001, u64::MAX] {
@@ -107,7 +107,7 @@ fn the_last_lines_are_found_from_the_end() {
 }
 
 #[test]
-fn the_last_lines_cost_no_look_at_the_first() {
+fn tail_does_not_scan_from_start() {
     let mut engine = Engine::new();
     for _ in 0..5_000 {
         engine.write(Stream::Stdout, &format!("{}\n", "-".repeat(1_000)));
@@ -118,11 +118,11 @@ fn the_last_lines_cost_no_look_at_the_first() {
     assert_eq!(texts(&drain(&mut reader)), numbered(7..10));
     assert!(reader.n_walked() < 600_000, "{}", reader.n_walked());
     engine.write_numbered(10..12);
-    assert_eq!(texts(&drain(&mut reader)), numbered(10..12), "and then what comes");
+    assert_eq!(texts(&drain(&mut reader)), numbered(10..12), "new lines follow the tail");
 }
 
 #[test]
-fn a_log_that_is_not_there_is_empty_until_it_is() {
+fn missing_log_is_empty_until_created() {
     let engine = Engine::new();
     let path = engine.path.with_file_name("other-json.log");
     let mut reader = Reader::open(&path, Filter { since_ns: Some(NOON), ..Filter::default() }).unwrap();
@@ -134,11 +134,11 @@ fn a_log_that_is_not_there_is_empty_until_it_is() {
     engine.write_numbered(0..2);
     assert_eq!(texts(&drain(&mut reader)), numbered(0..2));
     let gone = path.join("dir").join("x-json.log");
-    assert!(Reader::open(&gone, Filter::default()).is_err(), "a file is no directory");
+    assert!(Reader::open(&gone, Filter::default()).is_err(), "a path component is a file");
 }
 
 #[test]
-fn a_compressed_file_that_is_torn_is_a_gap() {
+fn truncated_compressed_file_is_a_gap() {
     let engine = five_files(true);
     let torn = engine.path.with_file_name("c0ffee-json.log.2.gz");
     let whole = std::fs::read(&torn).unwrap();
@@ -155,7 +155,7 @@ fn a_compressed_file_that_is_torn_is_a_gap() {
 }
 
 #[test]
-fn a_call_takes_no_more_than_it_may() {
+fn poll_respects_limits() {
     let engine = five_files(false);
     let rare = Filter { search: Some(Search::new("line 5998").unwrap()), ..Filter::default() };
     for (filter, n_expected) in [(Filter::default(), 6000), (rare, 1)] {

@@ -1,9 +1,9 @@
-//! Several logs as one.
+//! Merging several logs.
 
 use super::engine::{NOON, SECOND};
 use super::*;
 
-/// What came, with whose it was.
+/// Returns all available items with their readers' keys.
 fn drain(merge: &mut Merge<u32>) -> Vec<(u32, Item)> {
     let merged = merge.poll(ALL);
     assert!(merged.failed.is_empty() && !merged.is_more);
@@ -15,7 +15,7 @@ fn told(items: &[(u32, Item)]) -> Vec<String> {
     items.iter().map(told).collect()
 }
 
-/// A log of these seconds past noon.
+/// Returns a log with lines at these seconds after noon.
 fn at(seconds: &[u64]) -> Engine {
     let mut engine = Engine::new();
     write(&mut engine, seconds);
@@ -33,7 +33,7 @@ fn reader(engine: &Engine) -> Reader {
 }
 
 #[test]
-fn lines_come_by_time_then_by_the_order_of_the_readers() {
+fn orders_by_time_then_by_reader() {
     let engines = [at(&[3, 5, 5, 9]), at(&[1, 5, 7]), at(&[]), at(&[5, 6, 6, 10])];
     let mut merge = Merge::default();
     for (key, engine) in (0..).zip(&engines) {
@@ -44,7 +44,7 @@ fn lines_come_by_time_then_by_the_order_of_the_readers() {
         "3: at 10",
     ];
     assert_eq!(told(&drain(&mut merge)), expected);
-    // In pieces it is the same, and a line waits for the others' to be known.
+    // Small batches give the same order, because a line waits until the other logs' next lines are known.
     for limits in [Limits { n_lines: 1, n_bytes: u64::MAX }, Limits { n_lines: 99, n_bytes: 1 }] {
         let mut merge = Merge::default();
         for (key, engine) in (0..).zip(&engines) {
@@ -62,7 +62,7 @@ fn lines_come_by_time_then_by_the_order_of_the_readers() {
 }
 
 #[test]
-fn what_comes_is_merged_as_far_as_it_is_there() {
+fn merges_new_lines_as_they_arrive() {
     let (mut one, mut two) = (at(&[1]), at(&[2]));
     let mut merge = Merge::default();
     merge.add(1, reader(&one));
@@ -77,7 +77,7 @@ fn what_comes_is_merged_as_far_as_it_is_there() {
 }
 
 #[test]
-fn logs_are_added_and_taken_out_while_others_are_followed() {
+fn adds_and_removes_logs_while_following() {
     let (mut one, mut two, three) = (at(&[1]), at(&[2]), at(&[0]));
     let mut merge = Merge::default();
     merge.add(1, reader(&one));
@@ -85,7 +85,7 @@ fn logs_are_added_and_taken_out_while_others_are_followed() {
     merge.add(2, reader(&two));
     merge.add(3, reader(&three));
     assert_eq!(told(&drain(&mut merge)), ["3: at 0", "2: at 2"]);
-    // One that is finished is read to its end first, one that is removed is not.
+    // A finished log is read to its end, but a removed one is not.
     write(&mut one, &[3]);
     one.write_raw(engine::entry(Stream::Stderr, "the last", NOON + 4 * SECOND).trim_end().as_bytes());
     write(&mut two, &[3]);
@@ -94,11 +94,11 @@ fn logs_are_added_and_taken_out_while_others_are_followed() {
     assert_eq!(told(&drain(&mut merge)), ["1: at 3", "1: the last"]);
     assert_eq!(merge.keys().collect::<Vec<_>>(), [&3]);
     merge.add(3, reader(&three));
-    assert_eq!(told(&drain(&mut merge)), ["3: at 0"], "anew, once");
+    assert_eq!(told(&drain(&mut merge)), ["3: at 0"], "adding it again rereads it once");
 }
 
 #[test]
-fn a_log_that_cannot_be_read_is_taken_out_and_said() {
+fn reports_and_removes_unreadable_log() {
     let (one, two) = (at(&[1]), at(&[2]));
     let mut merge = Merge::default();
     merge.add(1, reader(&one));
@@ -115,7 +115,7 @@ fn a_log_that_cannot_be_read_is_taken_out_and_said() {
 }
 
 #[test]
-fn a_gap_comes_right_behind_the_line_before_it() {
+fn gap_follows_preceding_line() {
     let (mut one, two) = (Engine::rotating(1_000, 2), at(&[0, 2]));
     let mut merge = Merge::default();
     merge.add(1, reader(&one));

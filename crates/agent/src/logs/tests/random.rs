@@ -1,32 +1,32 @@
-//! Random logs, read at random.
+//! Property tests with random writes, rotations and reads.
 
 use super::super::pieces::{PIECE_LEN, TEXT_LEN_MAX};
 use super::*;
 use model::pattern::Search;
 use proptest::prelude::*;
 
-/// So many files that none goes before it is read.
+/// Enough files that none is deleted before it is read.
 const MANY: u32 = 200;
 
-/// What a test puts where a reader begins anew, with the oldest.
+/// Marks where a reader restarts from the oldest file.
 const BEGINNING: Gap = Gap { lines: None, bytes: Some(0) };
 
-/// What happens next.
+/// One step of a test.
 #[derive(Clone, Debug)]
 enum Act {
-    /// An entry, or a piece of one: which stream, what kind of text.
+    /// Writes to stderr if true, otherwise to stdout.
     Write(bool, Kind),
     Rotate,
-    /// A call with these limits.
+    /// Polls with these line and byte limits.
     Poll(usize, u64),
-    /// The reader ends, and another goes on with its cursor: its own, or the one of its last line.
+    /// Replaces the reader. The new one resumes from the reader's cursor if true, otherwise from its last line's.
     Restart(bool),
 }
 
 #[derive(Clone, Copy, Debug)]
 enum Kind {
     Short,
-    /// The rest is to come.
+    /// Part of a long line.
     Piece,
     Torn,
 }
@@ -42,18 +42,17 @@ fn acts(n: usize) -> impl Strategy<Value = Vec<Act>> {
     proptest::collection::vec(act, 0..n)
 }
 
-/// Writes, and knows by itself which lines are complete.
+/// Writes a log and tracks the expected lines.
 struct Writer {
     engine: Engine,
     n: u64,
     written: Written,
 }
 
-/// What a container has written.
 #[derive(Default)]
 struct Written {
     complete: Vec<String>,
-    /// Lines without their ends.
+    /// The unfinished line of each stream.
     open: [String; 2],
 }
 
@@ -89,14 +88,13 @@ fn short(text: &str) -> String {
     text.replace("----", "")
 }
 
-/// Every line comes once, in order; where some are missing, a gap stands for them, and if it says how many, they are so
-/// many.
+/// Checks that every line appears once and in order, and that missing lines are covered by a gap.
 fn check(found: &[Item], Written { complete, open }: &Written) -> Result<(), String> {
     let mut at = 0;
     let mut may_skip = false;
-    // Of a line whose beginning was missed, the end is left: behind a gap, one per stream.
+    // After a gap, each stream may start with the end of a line.
     let mut may_be_ends = Vec::new();
-    // Of a line whose end was missed, the beginning comes right before the gap; between two gaps it may be the middle.
+    // The start of a line may come right before a gap, and its middle between two gaps.
     let mut must_skip = false;
     let is_part = |text: &str, may_be_middle: bool| {
         complete.iter().chain(open).any(|it| if may_be_middle { it.contains(text) } else { it.starts_with(text) })
@@ -109,7 +107,7 @@ fn check(found: &[Item], Written { complete, open }: &Written) -> Result<(), Str
             Item::Line(line) => {
                 let ahead = complete[at..].iter().position(|it| *it == line.text);
                 let ahead = match ahead {
-                    Some(_) if must_skip => return Err("a line was given up without a gap".to_owned()),
+                    Some(_) if must_skip => return Err("a line was truncated without a gap".to_owned()),
                     Some(n) => n,
                     None => {
                         let may_be_end = may_be_ends.contains(&line.stream);
@@ -120,7 +118,7 @@ fn check(found: &[Item], Written { complete, open }: &Written) -> Result<(), Str
                                 must_skip = true;
                                 continue;
                             }
-                            None => return Err(format!("nobody wrote {}, or it came before", short(&line.text))),
+                            None => return Err(format!("{} was never written, or is a duplicate", short(&line.text))),
                         }
                     }
                 };
@@ -139,7 +137,7 @@ fn check(found: &[Item], Written { complete, open }: &Written) -> Result<(), Str
     Ok(())
 }
 
-/// Lets a reader follow through all that; `max_file` decides whether files go before they are read.
+/// Runs `acts` with a following reader. `max_file` decides whether files are deleted before they are read.
 fn follow(acts: Vec<Act>, max_file: u32, compress: bool) -> (Vec<Item>, Written) {
     let engine = Engine::rotating(3_000, max_file).compressing(compress);
     let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
@@ -162,13 +160,13 @@ fn follow(acts: Vec<Act>, max_file: u32, compress: bool) -> (Vec<Item>, Written)
             Act::Restart(is_own) => {
                 let cursor = if is_own { reader.cursor().unwrap() } else { last };
                 if cursor.delivered > 0 && max_file < MANY {
-                    // If the file of the open line goes, those that overtook it come twice: see `Cursor`.
+                    // If the unfinished line's file is deleted, lines that overtook it are repeated. See `Cursor`.
                     continue;
                 }
                 reader = Reader::open(&writer.engine.path, Filter::default()).unwrap();
                 reader.seek(cursor).unwrap();
                 if cursor == Cursor::default() {
-                    // From the beginning of what there is by now, which nobody was promised.
+                    // The reader starts at the oldest remaining file, so earlier lines may be missing.
                     found.push(Item::Gap(BEGINNING));
                 }
             }
@@ -183,7 +181,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 300, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn every_line_comes_once_and_in_order(acts in acts(80), compress: bool) {
+    fn delivers_every_line_once_in_order(acts in acts(80), compress: bool) {
         let (found, written) = follow(acts, MANY, compress);
         let lines: Vec<Item> = found.into_iter().filter(|it| *it != Item::Gap(BEGINNING)).collect();
         prop_assert_eq!(check(&lines, &written), Ok(()));
@@ -191,13 +189,13 @@ proptest! {
     }
 
     #[test]
-    fn what_does_not_come_is_a_gap(acts in acts(200), compress: bool, max_file in 2..4u32) {
+    fn missing_lines_are_reported_as_gaps(acts in acts(200), compress: bool, max_file in 2..4u32) {
         let (found, written) = follow(acts, max_file, compress);
         prop_assert_eq!(check(&found, &written), Ok(()));
     }
 
     #[test]
-    fn the_last_lines_are_the_end_of_all_of_them(
+    fn tail_is_suffix_of_full_log(
         acts in acts(150), compress: bool, n in 0..40u64, kind in 0..4, is_final: bool,
     ) {
         let mut writer = Writer::new(Engine::rotating(3_000, 500).compressing(compress));

@@ -1,4 +1,4 @@
-//! Where logs are found, while their containers are there and when they are gone.
+//! Finding logs before and after their containers are removed.
 
 use super::super::shelf::{Found, Shelf};
 use crate::config::EvidenceConfig;
@@ -21,7 +21,7 @@ fn app(id: &str) -> AppId {
     AppId::parse(id).unwrap()
 }
 
-/// A node, and where its engine writes.
+/// A node's log store and Docker's log directory.
 struct Node {
     dir: tempfile::TempDir,
     shelf: Shelf,
@@ -36,7 +36,7 @@ impl Node {
         Self { dir, shelf }
     }
 
-    /// A container's log, as its engine has it.
+    /// Creates a container's log in Docker's directory.
     fn log(&self, id: &str, n: u64, container: &str, text: &str) -> LogFile {
         let path = self.dir.path().join(format!("engine/{n}{container}-json.log"));
         fs::write(&path, text).unwrap();
@@ -64,7 +64,7 @@ fn read(path: &Path) -> String {
 }
 
 #[tokio::test]
-async fn a_log_is_at_one_path_before_and_after_its_container_is_removed() {
+async fn log_path_survives_container_removal() {
     let node = Node::new();
     let log = node.log("/pay/api", 1, "", "one\n");
     let engines = log.path.clone().unwrap();
@@ -80,14 +80,14 @@ async fn a_log_is_at_one_path_before_and_after_its_container_is_removed() {
     node.shelf.keep(vec![log]).await;
     fs::remove_dir_all(node.dir.path().join("engine")).unwrap();
     assert_eq!(read(&place), "two\n");
-    assert_eq!(read(&place.with_extension("log.1")), "one\n", "and what was rotated");
+    assert_eq!(read(&place.with_extension("log.1")), "one\n", "rotated files are kept too");
     assert_eq!(fs::metadata(place.with_extension("log.1")).unwrap().ino(), inode, "nothing was copied");
     let [found] = &node.found(&of("/pay/api"))[..] else { panic!("one") };
     assert_eq!((found.is_kept, &found.path), (true, &place));
 }
 
 #[tokio::test]
-async fn a_question_finds_what_it_is_about_and_nothing_else() {
+async fn query_matches_only_requested_logs() {
     let node = Node::new();
     let logs = [
         ("/pay/api", 1, ""),
@@ -102,21 +102,21 @@ async fn a_question_finds_what_it_is_about_and_nothing_else() {
     let numbers = |query: &LogQuery| node.found(query).iter().map(|it| it.source.clone()).collect::<Vec<_>>();
     let source = |n, container: &str| LogSource { instance: instance(n), container: container.to_owned() };
     let group = |path: &str| LogQuery { group: Some(PathId::parse(path).unwrap()), ..LogQuery::default() };
-    assert_eq!(numbers(&group("/pay")), [source(1, ""), source(2, ""), source(3, "")], "not of /payment");
-    assert_eq!(numbers(&group("/pay/api")), [source(1, ""), source(2, "")], "an app by the name of a group");
+    assert_eq!(numbers(&group("/pay")), [source(1, ""), source(2, ""), source(3, "")], "/payment does not match");
+    assert_eq!(numbers(&group("/pay/api")), [source(1, ""), source(2, "")], "a group path also matches an app");
     assert_eq!(numbers(&group("/")).len(), 6);
     assert_eq!(numbers(&of("/pay/db")), [source(3, "")]);
     let one = LogQuery { instances: vec![instance(2)], ..LogQuery::default() };
     assert_eq!(numbers(&one), [source(2, "")]);
     let part = LogQuery { container: Some("log".to_owned()), ..of("/pod") };
     assert_eq!(numbers(&part), [source(5, "log")]);
-    // A container that somebody else removed leaves a link to nowhere.
+    // A container removed by someone else leaves a dangling link.
     fs::remove_file(node.dir.path().join("engine/3-json.log")).unwrap();
     assert_eq!(numbers(&of("/pay/db")), []);
 }
 
 #[tokio::test]
-async fn what_is_kept_goes_when_it_is_old_or_too_much_and_the_newest_of_an_app_stays() {
+async fn prunes_by_age_and_size_keeping_newest() {
     let node = Node::new();
     let now = SystemTime::now();
     for n in 1..=4 {
@@ -126,20 +126,20 @@ async fn what_is_kept_goes_when_it_is_old_or_too_much_and_the_newest_of_an_app_s
         node.shelf.keep(vec![log]).await;
     }
     let kept = |node: &Node| node.found(&of("/a.log/web")).iter().map(|it| it.source.instance).collect::<Vec<_>>();
-    assert_eq!(kept(&node), [instance(3), instance(4)], "the others were too much together");
+    assert_eq!(kept(&node), [instance(3), instance(4)], "the others exceeded the size limit");
     node.shelf.tidy(now + DAY - Duration::from_hours(6) - Duration::from_mins(1));
     assert_eq!(kept(&node), [instance(4)]);
     node.shelf.tidy(now + DAY);
     assert_eq!(kept(&node), []);
-    assert!(!node.path("a.log_web").exists(), "nor is the directory");
+    assert!(!node.path("a.log_web").exists(), "the empty directory is removed");
     let alive = node.log("/a.log/web", 9, "", "x\n");
     node.shelf.keep_linked(vec![alive]).await;
     node.shelf.tidy(now + 100 * DAY);
-    assert_eq!(kept(&node), [instance(9)], "what is being written stays, however long it was silent");
+    assert_eq!(kept(&node), [instance(9)], "a live container's log is kept however long it is idle");
 }
 
 #[tokio::test]
-async fn a_container_without_a_file_is_known_and_not_asked_for_again() {
+async fn tracks_containers_without_log_file() {
     let node = Node::new();
     let log = LogFile { path: None, ..node.log("/web", 1, "", "") };
     node.shelf.keep_linked(vec![log]).await;
