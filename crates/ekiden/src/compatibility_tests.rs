@@ -19,7 +19,7 @@ fn released(file: &str) -> BTreeSet<String> {
     releases().into_iter().map(read).flat_map(|it| it.lines().map(str::to_owned).collect::<Vec<_>>()).collect()
 }
 
-/// Returns what the CLI lacks of a line such as `app list --label --quiet`. Hidden aliases count.
+/// Returns the parts of a line such as `app list --label --quiet` that the CLI does not accept. Hidden aliases count.
 fn missing(cli: &clap::Command, line: &str) -> Vec<String> {
     let (flags, path): (Vec<&str>, Vec<&str>) = line.split_whitespace().partition(|it| it.starts_with("--"));
     let name = path.join(" ");

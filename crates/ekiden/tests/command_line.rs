@@ -1,9 +1,9 @@
-//! What the process says of a command line that is not complete.
+//! Tests of usage errors for incomplete command lines.
 
 use std::process::Command;
 
 #[test]
-fn an_incomplete_line_has_help_wherever_the_cluster_is_named() {
+fn incomplete_command_prints_usage_with_connection_variables_set() {
     for (line, expect) in [("app", "Usage: ekiden app [OPTIONS] <COMMAND>"), ("logs", "Usage: ekiden logs <ID>")] {
         let mut program = Command::new(env!("CARGO_BIN_EXE_ekiden"));
         let said = program.arg(line).env("EKIDEN_URL", "http://a").env("EKIDEN_USER", "anna").output().unwrap();

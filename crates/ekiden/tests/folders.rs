@@ -1,5 +1,5 @@
-//! The folders that `ekiden init --template` fills: their programs run, and so do the recipes of CI systems, with this
-//! program and a stand-in for Docker.
+//! Runs the programs and CI configurations that `ekiden init --template` generates, using the real `ekiden` binary and
+//! a mock Docker CLI.
 
 use serde_json::Value;
 use std::fs;
@@ -12,7 +12,7 @@ use tempfile::TempDir;
 
 const EKIDEN: &str = env!("CARGO_BIN_EXE_ekiden");
 
-/// A folder that was filled so.
+/// Generates a project with these options.
 fn folder(options: &[&str]) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
     let said = Command::new(EKIDEN).args(["init", "--name", "web"]).args(options).current_dir(&dir).output().unwrap();
@@ -21,7 +21,7 @@ fn folder(options: &[&str]) -> TempDir {
 }
 
 #[test]
-fn every_recipe_builds_pushes_and_deploys() {
+fn every_ci_config_builds_pushes_and_deploys() {
     for (ci, file) in [
         ("github", ".github/workflows/deploy.yml"),
         ("gitlab", ".gitlab-ci.yml"),
@@ -42,14 +42,14 @@ fn every_recipe_builds_pushes_and_deploys() {
             "login registry.example --username anna --password-stdin\nhush\nbuild --tag {image} .\npush {image}\n"
         );
         assert_eq!(fs::read_to_string(tools.path().join("log")).unwrap(), expect, "{ci}");
-        // All that it says is understood: nothing is missing but a server.
+        // The command line is valid and fails only because there is no server.
         let did = run(last, dir.path(), tools.path());
         assert!(last.contains("ekiden deploy --image") && last.contains("--wait"), "{ci}: {last}");
         assert_eq!(did.status.code(), Some(69), "{ci}: {last}\n{did:?}");
     }
 }
 
-/// What a CI system runs, one after another.
+/// Extracts the shell steps of a CI configuration, in order.
 fn steps(ci: &str, recipe: &str) -> Vec<String> {
     if ci == "jenkins" {
         let lines = recipe.split("'''").nth(1).unwrap().lines().map(str::trim).filter(|it| !it.is_empty());
@@ -57,7 +57,7 @@ fn steps(ci: &str, recipe: &str) -> Vec<String> {
     }
     let mut steps = Vec::new();
     collect(&serde_saphyr::from_str(recipe).unwrap(), &mut steps);
-    // Of two dollars Buildkite leaves one.
+    // Buildkite unescapes `$$` to `$`.
     if ci == "buildkite" { steps.iter().map(|it| it.replace("$$", "$")).collect() } else { steps }
 }
 
@@ -74,7 +74,7 @@ fn collect(recipe: &Value, steps: &mut Vec<String>) {
     }
 }
 
-/// This program, and a Docker that only writes down what it is told.
+/// Returns a directory with `ekiden` and a mock `docker` that logs its arguments.
 fn tools() -> TempDir {
     let dir = tempfile::tempdir().unwrap();
     symlink(EKIDEN, dir.path().join("ekiden")).unwrap();
@@ -103,7 +103,7 @@ fn run(step: &str, dir: &Path, tools: &Path) -> Output {
 }
 
 #[test]
-fn a_backend_answers_and_ends_when_it_is_told() {
+fn backend_serves_requests_and_stops_on_sigterm() {
     let dir = folder(&["--template", "backend"]);
     let Some(mut server) = node(&dir, "server.mjs", &["0"]) else { return };
     let mut lines = BufReader::new(server.stdout.take().unwrap()).lines().map(Result::unwrap);
@@ -121,19 +121,19 @@ fn a_backend_answers_and_ends_when_it_is_told() {
 }
 
 #[test]
-fn a_worker_works_and_ends_when_it_is_told() {
+fn worker_runs_and_stops_on_sigterm() {
     let dir = folder(&["--template", "worker"]);
     let Some(mut worker) = node(&dir, "worker.mjs", &[]) else { return };
     let mut lines = BufReader::new(worker.stdout.take().unwrap()).lines().map(Result::unwrap);
     for _ in 0..2 {
         assert!(lines.next().unwrap().contains("worked"));
     }
-    assert!(dir.path().join("alive").exists(), "its health check looks at this");
+    assert!(dir.path().join("alive").exists(), "the health check reads this file");
     end(worker);
     assert!(lines.last().unwrap().contains("stopped"));
 }
 
-/// Runs a program of a folder; none where Node.js is missing, which `EKIDEN_E2E=require` does not allow.
+/// Starts a project's program. Returns `None` if Node.js is missing, unless `EKIDEN_E2E=require` is set.
 fn node(dir: &TempDir, program: &str, args: &[&str]) -> Option<Child> {
     let mut node = Command::new("node");
     node.arg(program)
@@ -144,13 +144,13 @@ fn node(dir: &TempDir, program: &str, args: &[&str]) -> Option<Child> {
         .stdout(Stdio::piped());
     let started = node.spawn();
     if let Err(err) = &started {
-        assert_ne!(std::env::var("EKIDEN_E2E").as_deref(), Ok("require"), "node cannot be started: {err}");
-        eprintln!("skipped: node cannot be started: {err}");
+        assert_ne!(std::env::var("EKIDEN_E2E").as_deref(), Ok("require"), "cannot start node: {err}");
+        eprintln!("skipped: cannot start node: {err}");
     }
     started.ok()
 }
 
-/// Tells it to stop, as Docker does.
+/// Stops a program with SIGTERM, as Docker does.
 fn end(mut program: Child) {
     let pid = rustix::process::Pid::from_child(&program);
     rustix::process::kill_process(pid, rustix::process::Signal::TERM).unwrap();

@@ -1,5 +1,4 @@
-//! The Debian package, made of this program: what is in it, and that the same program makes the same bytes. How it lives on a
-//! machine is shown by `make deb-test`.
+//! Checks the Debian package's contents and that its build is reproducible. `make deb-test` tests its installation.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,7 +6,7 @@ use std::process::{Command, Stdio};
 
 const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
-/// Runs a program to its good end, and returns what it printed.
+/// Runs a program, asserts that it succeeds and returns its stdout.
 fn run(program: &str, args: &[&Path]) -> String {
     let mut command = Command::new(program);
     command.args(args).current_dir(REPOSITORY).env("COMPRESSION", "none").env("SOURCE_DATE_EPOCH", "1700000000");
@@ -16,16 +15,16 @@ fn run(program: &str, args: &[&Path]) -> String {
     String::from_utf8(output.stdout).expect("UTF-8")
 }
 
-/// An empty directory for this test.
+/// Returns an empty directory for this test.
 fn dir(name: &str) -> PathBuf {
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     let _ = fs::remove_dir_all(&dir);
-    fs::create_dir_all(&dir).expect("a disk with room");
+    fs::create_dir_all(&dir).expect("the directory can be created");
     dir
 }
 
 #[test]
-fn the_package_has_all_that_is_needed_and_is_the_same_each_time() {
+fn package_is_complete_and_reproducible() {
     let has = |program: &str| Command::new(program).arg("--version").stdout(Stdio::null()).status().is_ok();
     if !["dpkg-shlibdeps", "objcopy", "python3"].into_iter().all(has) {
         assert_ne!(std::env::var("EKIDEN_E2E").as_deref(), Ok("require"), "`scripts/setup package` was not run");
@@ -40,7 +39,7 @@ fn the_package_has_all_that_is_needed_and_is_the_same_each_time() {
         let again = scope.spawn(|| build("package-2"));
         (build("package-1"), again.join().expect("no panic"))
     });
-    assert!(fs::read(&package).unwrap() == fs::read(&again).unwrap(), "two packages of one program differ");
+    assert!(fs::read(&package).unwrap() == fs::read(&again).unwrap(), "two builds of the package differ");
 
     let root = made.join("root");
     run("dpkg-deb", &[Path::new("--raw-extract"), &package, &root]);
@@ -56,7 +55,7 @@ fn the_package_has_all_that_is_needed_and_is_the_same_each_time() {
         "usr/share/man/man1/ekiden-server-invite.1.gz",
         "usr/share/zsh/vendor-completions/_ekiden",
     ] {
-        assert!(fs::metadata(root.join(path)).is_ok_and(|it| it.len() > 0), "{path} is not in it");
+        assert!(fs::metadata(root.join(path)).is_ok_and(|it| it.len() > 0), "{path} is missing");
     }
     let read = |path: &str| fs::read_to_string(root.join(path)).expect(path);
     assert_eq!(read("DEBIAN/conffiles"), "/etc/ekiden/agent.toml\n/etc/ekiden/server.toml\n");
@@ -67,7 +66,7 @@ fn the_package_has_all_that_is_needed_and_is_the_same_each_time() {
         let start = format!("\nExecStart=/usr/bin/ekiden {role} --config /etc/ekiden/{role}.toml\n");
         assert!(unit.contains(&start) && !unit.contains("useradd") && !unit.contains("/usr/local"), "{unit}");
     }
-    // It serves this machine alone before somebody has said otherwise.
+    // By default, the server listens only on loopback.
     let config = read("etc/ekiden/server.toml");
     assert!(!config.lines().any(|it| it.contains("listen =") && !it.starts_with('#')), "{config}");
     for script in ["postinst", "prerm", "postrm"] {

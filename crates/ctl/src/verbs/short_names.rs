@@ -15,8 +15,8 @@ use crate::manifest::{appfile, file};
 use crate::text;
 use serde_json::Value;
 
-/// Returns the command with its app id resolved. The id stays as typed if it starts with `/`, if something has exactly
-/// that id, or if the project has no such app.
+/// Returns the command with its app ID resolved. The ID is unchanged if it starts with `/`, if something has exactly
+/// that ID, or if the project has no such app.
 pub(crate) async fn resolve(mut verb: Verb, session: &Session<'_>) -> Verb {
     let takes_groups = matches!(
         verb,
@@ -46,7 +46,7 @@ pub(crate) async fn resolve(mut verb: Verb, session: &Session<'_>) -> Verb {
     verb
 }
 
-/// The argument of a command that names an app.
+/// Returns the command's app argument, if it has one.
 fn app_id(verb: &mut Verb) -> Option<&mut String> {
     match verb {
         Verb::Status(it) => it.id.as_mut(),
@@ -87,14 +87,15 @@ fn app_id(verb: &mut Verb) -> Option<&mut String> {
     }
 }
 
-/// The project of the app file in the current directory, with a leading slash.
+/// Returns the local app file's project, with a leading slash.
 fn project(session: &Session<'_>) -> Option<String> {
     let text = std::fs::read_to_string(session.path(&file::own(session).ok()?)).ok()?;
     let project = appfile::project_of(text.trim_start_matches('\u{feff}'), None)?;
     Some(text::app_id(&project)).filter(|it| it != "/")
 }
 
-/// Whether the caller can see something with this id. `None` if the server did not say; the command then reports why.
+/// Returns whether the caller can see something with this ID. Returns `None` on other errors, which the command then
+/// reports itself.
 async fn exists(session: &Session<'_>, collection: &str, id: &str) -> Option<bool> {
     match session.ask::<Value>(Request::get(format!("{collection}{}", text::percent(id)))).await {
         Ok(_) => Some(true),

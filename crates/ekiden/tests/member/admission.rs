@@ -1,4 +1,4 @@
-//! How a cluster is formed, as an operator types it.
+//! Forms a cluster with the commands that an operator would run.
 
 use super::{free, request};
 use std::fs::File;
@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// What a command prints, or with which code it fails and what it says.
+/// Runs `ekiden`. Returns its stdout, or its exit code and stderr.
 pub(crate) fn says(args: &[&str]) -> Result<String, (i32, String)> {
     let output = Command::new(env!("CARGO_BIN_EXE_ekiden")).args(args).stdin(Stdio::null()).output().unwrap();
     let text = |it: Vec<u8>| String::from_utf8(it).unwrap();
@@ -18,7 +18,7 @@ pub(crate) fn says(args: &[&str]) -> Result<String, (i32, String)> {
     Err((output.status.code().unwrap_or(-1), text(output.stderr)))
 }
 
-/// A daemon; it is killed when this is dropped.
+/// A daemon process that is killed on drop.
 pub(crate) struct Daemon(pub(crate) Child);
 
 impl Daemon {
@@ -56,7 +56,7 @@ pub(crate) fn ask(api: SocketAddr, path: &str) -> Result<String, String> {
 }
 
 #[test]
-fn three_members_and_an_agent_form_a_cluster_by_invitations() {
+fn three_servers_and_an_agent_join_with_tokens() {
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name).to_str().unwrap().to_owned();
     let (apis, links) = ([free(), free(), free()], [free(), free(), free()]);
@@ -76,17 +76,17 @@ fn three_members_and_an_agent_form_a_cluster_by_invitations() {
     let start = |n: usize| Daemon::start(&["server", "--config", &configure(n)], &dir.path().join(format!("{n}.log")));
 
     let (code, said) = says(&["server", "invite", "--data-dir", &first, "agent"]).unwrap_err();
-    assert!(code == 1 && said.contains("no authority"), "{said}");
+    assert!(code == 1 && said.contains("no CA found"), "{said}");
 
     says(&["server", "init", "--config", &configure(0)]).unwrap();
     let (_, said) = says(&["server", "init", "--data-dir", &first]).unwrap_err();
     assert!(said.contains("is member 1 of cluster `ekiden` already"), "{said}");
     let line = says(&["server", "invite", "--data-dir", &first, "agent"]).unwrap();
-    assert!(line.starts_with("ekiden agent join HOST:4800 --token "), "it has not run yet: {line}");
+    assert!(line.starts_with("ekiden agent join HOST:4800 --token "), "the address is unknown before the first start: {line}");
     let mut running = vec![start(0)];
-    eventually("it answers", || ask(apis[0], "/ping"));
+    eventually("the server responds", || ask(apis[0], "/ping"));
 
-    // Before there is a quorum: what is printed is typed.
+    // Joining works before there is a quorum. Run the printed command as it is.
     let invite = |who: &[&str]| {
         let line = says(&[&["server", "invite", "--data-dir", &first], who].concat()).unwrap();
         let words: Vec<String> = line.split_whitespace().skip(1).map(str::to_owned).collect();
@@ -102,11 +102,11 @@ fn three_members_and_an_agent_form_a_cluster_by_invitations() {
     let (_, said) = typed(&line, &path("thief")).unwrap_err();
     assert!(said.contains("was used already"), "{said}");
     running.push(start(1));
-    eventually("two of three have a leader", || {
+    eventually("two of three servers elect a leader", || {
         let answer = ask(apis[1], "/v2/leader")?;
         if answer.starts_with("HTTP/1.1 200") { Ok(()) } else { Err(answer) }
     });
-    // The second can invite as well.
+    // The second server can create join tokens too.
     let line = says(&["server", "invite", "--data-dir", &second, "member", "--id", "3"]).unwrap();
     let words: Vec<String> = line.split_whitespace().skip(1).map(str::to_owned).collect();
     typed(&words, &path("2")).unwrap();
@@ -117,13 +117,13 @@ fn three_members_and_an_agent_form_a_cluster_by_invitations() {
     let agent_args = ["agent", "--data-dir", &agent, "--server", &servers, "--name", "n1", "--address", "127.0.0.1"];
     running.push(Daemon::start(&agent_args, &dir.path().join("agent.log")));
     for api in apis {
-        eventually("all know the node", || {
+        eventually("every server knows the node", || {
             let nodes = ask(api, "/v3/nodes")?;
             if nodes.contains("\"n1\"") { Ok(()) } else { Err(nodes) }
         });
     }
 
-    // Another member's certificate is no use under this one's id.
+    // A server cannot start with another server's certificate.
     drop(running);
     std::fs::rename(path("1"), path("moved")).unwrap();
     std::fs::rename(path("2"), path("1")).unwrap();

@@ -1,4 +1,4 @@
-//! A real browser, on a page that is not ours, beside a member that listens on the loopback.
+//! Cross-site request and DNS rebinding tests, with a real browser and a server on loopback.
 
 use super::{LIMIT, LOOK, Member, request};
 use std::io::{Read, Write};
@@ -6,7 +6,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, mpsc};
 
-/// What the page tries, each with what a browser lets it send without asking first, and with more.
+/// The requests that the foreign page attempts, with and without a CORS preflight.
 const ATTEMPTS: &str = r#"
 const app = JSON.stringify({id: "/stolen", cmd: "id", container: {docker: {image: "x"}}});
 const untyped = new Blob([app]);
@@ -41,29 +41,29 @@ const tries = [
 })();
 "#;
 
-/// The browser, where there is one; with `EKIDEN_E2E=require` there has to be.
+/// Finds a browser. With `EKIDEN_E2E=require`, one must exist.
 fn chromium() -> Option<&'static str> {
     let found = ["chromium", "chromium-browser", "google-chrome"].into_iter().find(|it| {
         let version = Command::new(it).arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status();
         version.is_ok_and(|it| it.success())
     });
-    let what = "chromium is not here: run scripts/setup chromium";
+    let what = "chromium is not installed; run scripts/setup chromium";
     if found.is_none() {
         assert!(!std::env::var("EKIDEN_E2E").is_ok_and(|it| it == "require"), "{what}");
-        // Not `eprintln!`: that is kept from view while tests pass.
+        // The test harness would capture `eprintln!`.
         let _ = writeln!(std::io::stderr(), "skipped: {what}");
     }
     found
 }
 
-/// A running browser; it is killed when this is dropped, with all its processes.
+/// A browser that is killed on drop, with all its processes.
 struct Browser {
     child: Child,
     _profile: tempfile::TempDir,
 }
 
 impl Browser {
-    /// Opens a page. `rules` says which names lead where.
+    /// Opens a page. `rules` are Chromium's host resolver rules.
     fn open(program: &str, url: &str, rules: &str) -> Self {
         let profile = tempfile::tempdir().unwrap();
         let child = Command::new(program)
@@ -84,7 +84,7 @@ impl Browser {
 
 impl Drop for Browser {
     fn drop(&mut self) {
-        // SIGTERM lets it end its own processes; it has no more than that to do.
+        // SIGTERM lets it stop its child processes.
         let _ = Command::new("kill").arg(self.child.id().to_string()).status();
         for _ in 0..200 {
             if self.child.try_wait().is_ok_and(|it| it.is_some()) {
@@ -97,7 +97,7 @@ impl Drop for Browser {
     }
 }
 
-/// A server of one page, which tells what was posted to it.
+/// Serves one page, and sends whatever is posted to `/done` to the returned channel.
 fn page(script: String) -> (SocketAddr, mpsc::Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -137,13 +137,13 @@ fn answer(mut stream: TcpStream, script: &str, told: &mpsc::Sender<String>) {
     );
 }
 
-/// What the cluster is, in as far as a page could have changed it.
+/// Returns the cluster state that a page could have changed.
 fn all(member: &Member) -> String {
     let answer = member.ask(&request("GET", "/v2/groups", "", "")).unwrap();
     answer.split_once("\r\n\r\n").unwrap().1.to_owned()
 }
 
-/// How many requests the member has refused, of every method and route.
+/// Returns the server's total count of 4xx responses.
 fn refusals(member: &Member) -> u64 {
     let answer = member.ask(&request("GET", "/metrics", "Accept: text/plain\r\n", "")).unwrap();
     let counts = answer.lines().filter(|it| it.starts_with("ekiden_http_request_duration_seconds_count{"));
@@ -160,13 +160,13 @@ fn with_an_app() -> Member {
 }
 
 #[test]
-fn a_page_from_elsewhere_changes_and_reads_nothing() {
+fn cross_origin_page_cannot_read_or_write() {
     let Some(chromium) = chromium() else { return };
     let member = with_an_app();
     let before = all(&member);
     let script = format!("const MEMBER = \"http://{}\";{ATTEMPTS}", member.address);
     let (address, told) = page(script);
-    // Another port of the same machine, and another site: the first is what browsers call the same site.
+    // Another port on the same host, which is same-site, and then another site.
     for url in [format!("http://127.0.0.1:{}/", address.port()), format!("http://evil.example:{}/", address.port())] {
         let refused = refusals(&member);
         let browser = Browser::open(chromium, &url, "MAP evil.example 127.0.0.1");
@@ -174,20 +174,19 @@ fn a_page_from_elsewhere_changes_and_reads_nothing() {
         drop(browser);
         assert_eq!(all(&member), before, "{url}: {seen}");
         assert!(seen.ends_with(",unread"), "{url}: {seen}");
-        // What a fetch is answered the browser keeps from the page; the member knows what it was asked.
+        // The browser hides the responses from the page, so count the rejections on the server.
         let (tried, refused) = (ATTEMPTS.matches("() => ").count() as u64 - 1, refusals(&member) - refused);
-        assert!(refused >= tried, "{refused} of {tried} attempts came to the member: {url}: {seen}");
+        assert!(refused >= tried, "{refused} of {tried} attempts reached the server: {url}: {seen}");
     }
 }
 
 #[test]
-fn a_page_whose_name_is_made_to_lead_here_changes_and_reads_nothing() {
+fn dns_rebinding_page_cannot_read_or_write() {
     let Some(chromium) = chromium() else { return };
     let member = with_an_app();
     let before = all(&member);
     let port = member.address.port();
-    // The page's own name and port lead to the page first, and to the member once it is there: rebinding, as a
-    // forwarder does it.
+    // Simulate rebinding with a forwarder: the same name and port serve the page first, and then reach the server.
     let script = format!("const MEMBER = \"http://rebound.example:{port}\";{}", ATTEMPTS.replace("\"/done\"", "DONE"));
     let (done, told) = page(String::new());
     let script = format!("const DONE = \"http://127.0.0.1:{}/done\";{script}", done.port()).replace(
@@ -220,5 +219,5 @@ fn a_page_whose_name_is_made_to_lead_here_changes_and_reads_nothing() {
     drop(browser);
     assert_eq!(all(&member), before, "{seen}");
     let read: usize = seen.rsplit("read ").next().unwrap().parse().unwrap();
-    assert!(read < 200 && !seen.contains("unread"), "what it reads is a refusal: {seen}");
+    assert!(read < 200 && !seen.contains("unread"), "the page reads only an error: {seen}");
 }

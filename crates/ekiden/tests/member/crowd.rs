@@ -1,10 +1,10 @@
-//! More connections than a process may have files.
+//! Tests with more connections than the open file limit allows.
 
 use super::{Member, request};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-/// It answers, and takes a change, also from those who come last.
+/// Asserts that new clients can still read and write.
 fn is_at_work(member: &Member, n: usize) {
     let ping = member.ask(&request("GET", "/ping", "", "")).unwrap();
     assert!(ping.starts_with("HTTP/1.1 200"), "{n}: {ping}");
@@ -14,7 +14,7 @@ fn is_at_work(member: &Member, n: usize) {
 }
 
 #[test]
-fn eleven_hundred_connections_and_a_thousand_files_leave_it_at_work() {
+fn serves_with_more_connections_than_file_limit() {
     let member = Member::start("ulimit -n 1024");
     let stream = "GET /v2/events HTTP/1.1\r\nHost: x\r\nAccept: text/event-stream\r\n\r\n";
     for (n, text) in
@@ -23,7 +23,7 @@ fn eleven_hundred_connections_and_a_thousand_files_leave_it_at_work() {
         let crowd: Vec<TcpStream> = (0..1100)
             .map(|_| {
                 let mut it = TcpStream::connect(member.address).unwrap();
-                // Those that had to go for others take no bytes.
+                // Writes to evicted connections fail.
                 let _ = it.write_all(text.as_bytes());
                 it
             })
@@ -32,11 +32,11 @@ fn eleven_hundred_connections_and_a_thousand_files_leave_it_at_work() {
         drop(crowd);
     }
     let log = std::fs::read_to_string(member.log()).unwrap();
-    assert!(!log.contains("could not be accepted"), "it never ran out of files: {log}");
+    assert!(!log.contains("could not be accepted"), "the server must not run out of file descriptors: {log}");
 }
 
 #[test]
-fn the_soft_limit_of_files_is_raised() {
+fn raises_soft_file_limit() {
     let member = Member::start("ulimit -Sn 256");
     let limits = std::fs::read_to_string(format!("/proc/{}/limits", member.child.id())).unwrap();
     let line = limits.lines().find(|it| it.starts_with("Max open files")).unwrap().to_owned();
@@ -45,7 +45,7 @@ fn the_soft_limit_of_files_is_raised() {
 }
 
 #[test]
-fn four_mib_from_each_of_hundreds_are_not_kept() {
+fn limits_memory_for_concurrent_large_bodies() {
     let member = Member::start("true");
     let resident = || {
         let status = std::fs::read_to_string(format!("/proc/{}/status", member.child.id())).unwrap();
@@ -67,8 +67,8 @@ fn four_mib_from_each_of_hundreds_are_not_kept() {
         }
     }
     let mib = resident() - before;
-    // The budget of bodies, what sockets hold on our side apart, and twice as much while buffers grow.
-    assert!(mib < 200, "{mib} MiB for {} bodies, {refused} refused", held.len());
+    // Allow for the body budget, excluding socket buffers, and twice that while buffers grow.
+    assert!(mib < 200, "{mib} MiB for {} bodies, {refused} rejected", held.len());
     is_at_work(&member, 0);
     let mut answer = String::new();
     let last = held.iter_mut().rev().find_map(|it| {

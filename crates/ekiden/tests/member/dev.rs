@@ -1,4 +1,4 @@
-//! What `ekiden dev` prints about its data directory, with a mock Docker daemon.
+//! Tests what `ekiden dev` prints about its data directory, with a mock Docker daemon.
 
 use super::admission::{Daemon, eventually};
 use super::free;
@@ -51,6 +51,6 @@ fn warns_about_temporary_data_and_names_earlier_containers() {
     assert!(text.contains("/db  db_1  Up 2 hours"), "{text}");
     assert!(text.contains(&format!("ekiden dev --data-dir {}\n", earlier.display())), "{text}");
 
-    let text = output_of_dev(dir.path(), &["--data-dir", earlier.to_str().unwrap()], "containers run on");
+    let text = output_of_dev(dir.path(), &["--data-dir", earlier.to_str().unwrap()], "containers keep running");
     assert!(!text.contains("warning:"), "{text}");
 }

@@ -101,7 +101,7 @@ impl Drop for Cluster {
 }
 
 #[test]
-fn a_lone_server_bootstraps_and_enrolls_loopback_agents_until_it_has_a_token() {
+fn single_server_enrolls_loopback_agents_until_it_has_a_token() {
     let cluster = Cluster::new(1, "");
     let _early = cluster.agent("early");
     cluster.wait_for_log("early", "waiting for a server to enroll this agent");
@@ -110,13 +110,13 @@ fn a_lone_server_bootstraps_and_enrolls_loopback_agents_until_it_has_a_token() {
     let ca = cluster.ca(1);
     cluster.create_token();
 
-    // The rule holds from the first moment after a restart, before the log is replayed.
+    // The rule applies immediately after a restart, before the log is replayed.
     drop(server);
     let _server = cluster.server(1);
     let late = cluster.agent_config("late");
     let (code, error) = says(&["agent", "--config", &late]).unwrap_err();
     assert!(code == 78 && error.contains("the cluster has API tokens"), "{code}: {error}");
-    assert!(error.contains("ekiden server invite agent\n"), "{error}");
+    assert!(error.contains("ekiden server join-token agent\n"), "{error}");
     assert_eq!(cluster.ca(1), ca);
 
     let join = says(&["server", "invite", "agent", "--config", &cluster.config(1)]).unwrap();
@@ -165,7 +165,7 @@ fn listed_servers_on_an_untrusted_network_need_a_join_token() {
     // The address is rejected before anything binds to it.
     let (code, error) =
         says(&["server", "--config", &cluster.config(2), "--link-listen", "192.0.2.1:4800"]).unwrap_err();
-    assert!(code == 78 && error.contains("invite member --id 2") && error.contains("insecure_network"), "{error}");
+    assert!(code == 78 && error.contains("join-token member --id 2") && error.contains("insecure_network"), "{error}");
     assert!(!fs::exists(cluster.path("server-2")).unwrap());
 }
 

@@ -1,4 +1,4 @@
-//! A member's process alone, without an engine: what strangers and browsers may do to it.
+//! Tests of a real server process, without Docker.
 
 mod admission;
 mod browser;
@@ -16,12 +16,11 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
-/// Nothing takes longer.
+/// The timeout for any wait.
 const LIMIT: Duration = Duration::from_mins(1);
-/// From one look to the next.
 const LOOK: Duration = Duration::from_millis(25);
 
-/// A running member; it is killed when this is dropped.
+/// A server process that is killed on drop.
 struct Member {
     child: Child,
     address: SocketAddr,
@@ -29,7 +28,7 @@ struct Member {
 }
 
 impl Member {
-    /// Starts a member in a shell, behind this command of it, and waits until it leads.
+    /// Runs the shell command `before`, starts a server in the same shell, and waits until it is the leader.
     fn start(before: &str) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let (address, link) = (free(), free());
@@ -47,14 +46,14 @@ impl Member {
             .spawn()
             .unwrap();
         let member = Self { child, address, dir };
-        member.eventually("it leads", || match member.ask(&request("GET", "/v2/info", "", "")) {
+        member.eventually("the server becomes the leader", || match member.ask(&request("GET", "/v2/info", "", "")) {
             Ok(answer) if answer.contains("\"elected\":true") => Ok(()),
             other => Err(format!("{other:?}")),
         });
         member
     }
 
-    /// Sends bytes, and reads until the member closes.
+    /// Sends raw text and reads until the server closes the connection.
     fn ask(&self, text: &str) -> std::io::Result<String> {
         let mut stream = TcpStream::connect(self.address)?;
         stream.set_read_timeout(Some(LIMIT))?;
@@ -67,7 +66,7 @@ impl Member {
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     }
 
-    /// Looks until it is so.
+    /// Polls until `look` succeeds.
     fn eventually<T>(&self, what: &str, mut look: impl FnMut() -> Result<T, String>) -> T {
         let began = Instant::now();
         loop {
@@ -75,7 +74,7 @@ impl Member {
                 Ok(found) => return found,
                 Err(seen) if began.elapsed() > LIMIT => {
                     let log = std::fs::read_to_string(self.log()).unwrap_or_default();
-                    panic!("not within {LIMIT:?}: {what}; last seen: {seen}; the log: {log}");
+                    panic!("timed out after {LIMIT:?}: {what}; last result: {seen}; log: {log}");
                 }
                 Err(_) => std::thread::sleep(LOOK),
             }
@@ -103,7 +102,7 @@ fn free() -> SocketAddr {
     addresses.find(|it| TcpListener::bind(it).is_ok()).unwrap()
 }
 
-/// A request on a connection of its own.
+/// Formats a request with `Connection: close`.
 fn request(method: &str, path: &str, headers: &str, body: &str) -> String {
     let length = body.len();
     format!(
@@ -111,7 +110,7 @@ fn request(method: &str, path: &str, headers: &str, body: &str) -> String {
     )
 }
 
-/// The status of an answer to what anybody may ask who may see something.
+/// Returns the status code of a request that any viewer may make.
 fn status_with(port: u16, token: &str) -> Option<String> {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
     let headers = if token.is_empty() { String::new() } else { format!("Authorization: Bearer {token}\r\n") };
@@ -122,7 +121,7 @@ fn status_with(port: u16, token: &str) -> Option<String> {
 }
 
 #[test]
-fn where_more_than_this_machine_reaches_it_a_token_is_wanted() {
+fn non_loopback_api_requires_token_unless_insecure() {
     for (host, option, open) in [
         ("0.0.0.0", "--insecure=false", false),
         ("127.0.0.1", "--insecure=false", true),
@@ -154,7 +153,7 @@ fn where_more_than_this_machine_reaches_it_a_token_is_wanted() {
         assert_eq!(token().is_empty(), open, "{host} {option}");
         assert_eq!(said.contains("admin-token"), !open, "{said}");
         assert_eq!(
-            said.contains("may change the cluster, as long as it has no tokens"),
+            said.contains("can change the cluster until a token is created"),
             option == "--insecure",
             "{said}"
         );

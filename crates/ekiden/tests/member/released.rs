@@ -1,4 +1,4 @@
-//! The data directories and backups that each release in `tests/released` wrote open with all their content.
+//! Checks that the data directories and backups of each release in `tests/released` load without losing content.
 
 use super::admission::{Daemon, eventually, says};
 use super::{free, request};
@@ -146,7 +146,7 @@ fn agents_keep_their_node_assignments_and_volumes() {
 }
 
 #[test]
-fn nodes_of_a_release_without_certificates_are_not_lost_before_their_agents_are_upgraded() {
+fn pre_certificate_nodes_are_not_lost_before_agent_upgrade() {
     let release = Release::all().into_iter().find(|it| it.fixtures.ends_with("46e03b3")).unwrap();
     let _server = release.server(&release.path("server"), "6s");
     let status = |node: &str| release.get(&format!("/v3/nodes/{node}")).map(|it| it.to_string());

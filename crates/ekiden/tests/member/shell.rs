@@ -1,23 +1,23 @@
-//! The command line as a program, beside a member that has no nodes.
+//! Runs the CLI as a process against a server that has no nodes.
 
 use super::Member;
 use std::process::{Command, Output};
 
-/// Runs this program as somebody who has no settings of their own.
+/// Runs `ekiden` with an empty user configuration.
 fn run(member: &Member, args: &[&str], vars: &[(&str, &str)]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_ekiden"));
     command.args(args).current_dir(member.dir.path()).env_clear().env("XDG_CONFIG_HOME", member.dir.path());
     command.env("EKIDEN_URL", format!("http://{}", member.address)).envs(vars.iter().copied()).output().unwrap()
 }
 
-/// What it prints on stdout where it ends with this code.
+/// Asserts the exit code and returns stdout.
 fn said(member: &Member, args: &[&str], code: i32) -> String {
     let output = run(member, args, &[]);
     assert_eq!(output.status.code(), Some(code), "{args:?}: {output:?}");
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// What a shell would offer for the last word of this line.
+/// Returns the completions for the last word of a command line.
 fn offered(member: &Member, line: &[&str]) -> Vec<String> {
     let index = (line.len() - 1).to_string();
     let vars = [("COMPLETE", "bash"), ("_CLAP_COMPLETE_INDEX", &*index), ("_CLAP_IFS", "\n")];
@@ -27,7 +27,7 @@ fn offered(member: &Member, line: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn a_file_is_made_and_deployed_and_its_app_is_a_name_that_shells_complete() {
+fn completes_the_id_of_a_deployed_app() {
     let member = Member::start("true");
     said(&member, &["init", "/pay/api", "--image", "registry.example/api:1", "--port", "80"], 0);
     assert_eq!(said(&member, &["deploy", "-o", "json"], 0).matches("\"created\"").count(), 1);
@@ -41,7 +41,7 @@ fn a_file_is_made_and_deployed_and_its_app_is_a_name_that_shells_complete() {
 }
 
 #[test]
-fn a_member_says_how_it_is_and_the_doctor_what_is_missing() {
+fn server_list_and_doctor_report_status() {
     let member = Member::start("true");
     let of = |path: &str| said(&member, &["member", "list", "-o", &format!("jsonpath=$[0].{path}")], 0);
     assert_eq!((&*of("status"), &*of("state.behind")), ("leading\n", "0\n"));
@@ -50,5 +50,5 @@ fn a_member_says_how_it_is_and_the_doctor_what_is_missing() {
     assert!(number("state.diskSize") > number("state.diskFree") && number("state.applied") > 0.0);
 
     let said = said(&member, &["doctor"], 0);
-    assert!(said.contains("✓ members      1 of 1 answer") && said.contains("! nodes        there are none"), "{said}");
+    assert!(said.contains("✓ members      1 of 1 reachable") && said.contains("! nodes        no nodes"), "{said}");
 }

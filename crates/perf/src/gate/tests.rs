@@ -1,4 +1,4 @@
-//! Verdicts by a table, and how often they are right where there is as much chance as on a shared machine.
+//! Tests of the verdict rules, and of their error rates under the noise of a shared host.
 
 use super::*;
 use crate::calibration::Noise;
@@ -7,7 +7,7 @@ use crate::reading::Reading;
 use statrs::distribution::{ContinuousCDF, Normal};
 use std::f64::consts::E;
 
-/// The child's and the parent's runs of one metric in each block.
+/// Builds one metric's measurements from `(parent, child)` values per block.
 fn measured(better: Better, blocks: &[(f64, f64)]) -> Measured {
     let mut measured = Measured::default();
     for (parent, child) in blocks {
@@ -44,12 +44,12 @@ fn verdicts_by_estimate_and_interval() {
         assert_eq!(said(&seen), expect, "{change} with noise {noise}: {:?}", seen.findings[0].ratio);
         let swapped = blocks.map(|(parent, child)| (child, parent));
         let seen = judge(&measured(Better::More, &swapped), &Rules::default(), 3);
-        assert_eq!(said(&seen), expect, "{change} with noise {noise}, where more is better");
+        assert_eq!(said(&seen), expect, "{change} with noise {noise}, higher is better");
     }
 }
 
 #[test]
-fn what_does_no_work_is_not_judged() {
+fn zero_work_is_inconclusive() {
     for (blocks, why) in [
         (&[(1.0, 1.0), (0.0, 1.0), (1.0, 1.0)][..], "no work was done in 1 of 3 blocks"),
         (&[(0.0, 0.0), (0.0, 0.0)], "no work was done in 2 of 2 blocks"),
@@ -66,7 +66,7 @@ fn what_does_no_work_is_not_judged() {
 }
 
 #[test]
-fn what_is_not_critical_only_warns() {
+fn non_critical_metric_only_warns() {
     let rule = Rule { is_critical: false, ..Rule::default() };
     let rules = Rules { own: BTreeMap::from([("it".to_owned(), rule)]), ..Rules::default() };
     let seen = judge(&measured(Better::Less, &[(1.0, 2.0); 3]), &rules, 1);
@@ -76,7 +76,7 @@ fn what_is_not_critical_only_warns() {
 }
 
 #[test]
-fn failures_are_judged_by_an_exact_test() {
+fn failure_counts_use_exact_test() {
     use Verdict::{Fail, Inconclusive, Pass};
     for (parent, child, expect) in [
         ((0, 1000), (0, 1000), Pass),
@@ -98,7 +98,7 @@ fn failures_are_judged_by_an_exact_test() {
 }
 
 #[test]
-fn looks_are_few() {
+fn block_count_doubles_up_to_the_limit() {
     let all = |it: Looks| std::iter::successors(it.next(0), |n| it.next(*n)).collect::<Vec<_>>();
     assert_eq!(all(Looks::new(5, 80)), [5, 10, 20, 40, 80]);
     assert_eq!(all(Looks::new(5, 12)), [5, 10, 12]);
@@ -107,29 +107,28 @@ fn looks_are_few() {
     assert_eq!([Looks::new(5, 20).count(), Looks::new(2, 2).count()], [3, 1]);
 }
 
-/// A shared machine, on which commands run one after another. A run is the mean of six samples of five seconds, and the
-/// logarithm of a sample is the sum of
+/// A simulated shared host that runs commands in sequence. A run is the mean of six five-second samples, and the
+/// logarithm of a sample is the sum of:
 ///
-/// - what the machine and the day are, 4 % each: the same for all that a series has;
-/// - a drift of 5 %, of which each sample keeps 0.95 of the one before;
-/// - 10 % of its own.
+/// - host and day effects of 4 % each, constant within a series;
+/// - a drift of 5 %, with an autocorrelation of 0.95 between samples;
+/// - independent noise of 10 %.
 ///
-/// These are the sizes with which naive rules were seen to fail a third of all unchanged builds.
+/// At these levels, naive rules failed a third of all unchanged builds.
 ///
-/// A fitful one has neighbours as well: in a tenth of all runs they come or go, and while they are there all takes half as
-/// long again.
+/// A bursty host also has noisy neighbors, which arrive or leave in a tenth of all runs and slow everything by 50 %.
 struct Machine {
     rng: fastrand::Rng,
     level: f64,
     drift: f64,
-    is_fitful: bool,
+    is_bursty: bool,
     has_neighbours: bool,
 }
 
 impl Machine {
-    fn new(seed: u64, is_fitful: bool) -> Self {
+    fn new(seed: u64, is_bursty: bool) -> Self {
         let rng = fastrand::Rng::with_seed(seed);
-        let mut it = Self { rng, level: 0.0, drift: 0.0, is_fitful, has_neighbours: false };
+        let mut it = Self { rng, level: 0.0, drift: 0.0, is_bursty, has_neighbours: false };
         it.level = 0.04 * it.normal() + 0.04 * it.normal();
         it.drift = 0.05 * it.normal();
         it
@@ -139,9 +138,9 @@ impl Machine {
         Normal::new(0.0, 1.0).unwrap().inverse_cdf(self.rng.f64().max(f64::MIN_POSITIVE))
     }
 
-    /// The time of one run of what takes so long by itself.
+    /// Returns the measured time of a run whose true time is `time`.
     fn run(&mut self, time: f64) -> f64 {
-        self.has_neighbours ^= self.is_fitful && self.rng.f64() < 0.1;
+        self.has_neighbours ^= self.is_bursty && self.rng.f64() < 0.1;
         let time = if self.has_neighbours { 1.5 * time } else { time };
         let samples = (0..6).map(|_| {
             self.drift = 0.95 * self.drift + 0.05 * (1.0_f64 - 0.95 * 0.95).sqrt() * self.normal();
@@ -161,10 +160,10 @@ impl Machine {
     }
 }
 
-/// The verdict of a comparison from its first look to its last, as `ekiden perf compare` has it.
-fn compare(seed: u64, is_fitful: bool, change: f64, fail: f64) -> Verdict {
+/// Returns the verdict of a full sequential comparison, as in `ekiden perf compare`.
+fn compare(seed: u64, is_bursty: bool, change: f64, fail: f64) -> Verdict {
     let rules = Rules { usual: Rule { fail, ..Rule::default() }, ..Rules::default() };
-    let (mut machine, mut measured, looks) = (Machine::new(seed, is_fitful), Measured::default(), Looks::new(5, 80));
+    let (mut machine, mut measured, looks) = (Machine::new(seed, is_bursty), Measured::default(), Looks::new(5, 80));
     let mut verdict = Verdict::Inconclusive;
     while let Some(n_blocks) = looks.next(measured.n_blocks()) {
         while measured.n_blocks() < n_blocks {
@@ -179,35 +178,35 @@ fn compare(seed: u64, is_fitful: bool, change: f64, fail: f64) -> Verdict {
     verdict
 }
 
-/// How many of 1000 comparisons fail.
-fn failures(is_fitful: bool, change: f64, fail: f64) -> usize {
-    (0..1000).filter(|seed| compare(*seed, is_fitful, change, fail) == Verdict::Fail).count()
+/// Returns how many of 1000 comparisons fail.
+fn failures(is_bursty: bool, change: f64, fail: f64) -> usize {
+    (0..1000).filter(|seed| compare(*seed, is_bursty, change, fail) == Verdict::Fail).count()
 }
 
 #[test]
-fn builds_that_did_not_change_do_not_fail() {
-    for (fail, is_fitful) in [(0.05, false), (0.1, false), (0.05, true), (0.1, true)] {
-        let n_failed = failures(is_fitful, 0.0, fail);
-        assert!(n_failed <= 20, "{n_failed} of 1000 at {fail}, fitful: {is_fitful}");
+fn unchanged_builds_rarely_fail() {
+    for (fail, is_bursty) in [(0.05, false), (0.1, false), (0.05, true), (0.1, true)] {
+        let n_failed = failures(is_bursty, 0.0, fail);
+        assert!(n_failed <= 20, "{n_failed} of 1000 at {fail}, bursty: {is_bursty}");
     }
 }
 
 #[test]
-fn builds_that_got_slower_by_a_tenth_fail() {
-    for (fail, is_fitful) in [(0.05, false), (0.1, false), (0.1, true)] {
-        let n_failed = failures(is_fitful, 0.1, fail);
-        assert!(n_failed >= 975, "{n_failed} of 1000 at {fail}, fitful: {is_fitful}");
+fn detects_ten_percent_regression() {
+    for (fail, is_bursty) in [(0.05, false), (0.1, false), (0.1, true)] {
+        let n_failed = failures(is_bursty, 0.1, fail);
+        assert!(n_failed >= 975, "{n_failed} of 1000 at {fail}, bursty: {is_bursty}");
     }
 }
 
 #[test]
-fn what_calibration_calls_visible_is_found() {
+fn detects_the_calibrated_minimum_change() {
     let calibrated = |seed| {
         let (mut machine, mut measured) = (Machine::new(seed, false), Measured::default());
         (0..10).for_each(|_| measured.add(machine.block(0.0)).unwrap());
         Noise::of(&measured.series()[0]).unwrap()
     };
-    // Ten blocks know the noise by a quarter; the middle of some calibrations is what they tell on the whole.
+    // Ten blocks estimate the noise only to within a quarter, so use the median of several calibrations.
     let mut visible: Vec<f64> = (0..31).map(|seed| calibrated(seed).visible(10)).collect();
     visible.sort_by(f64::total_cmp);
     let is_found = |seed: &u64| {

@@ -1,4 +1,4 @@
-//! Each form of one report, whole: `tests/golden` has them. `UPDATE_EXPECT=1` writes them anew.
+//! Golden tests of each report format, in `tests/golden`. `UPDATE_EXPECT=1` regenerates them.
 
 use super::*;
 use crate::gate::{Rules, judge};
@@ -6,10 +6,10 @@ use crate::measured::{Measured, ORDER};
 use crate::reading::Reading;
 use std::path::Path;
 
-/// A name with all that some form cannot have as it is.
+/// A name with characters that need escaping in each format.
 const NAME: &str = "pay/'api' <b>&|[é]\n\"x\"";
 
-/// One metric of each verdict and of each kind.
+/// Returns a result with a metric of each verdict and kind.
 fn found() -> Judgement {
     let mut measured = Measured::default();
     for n in 0..5_i32 {
@@ -34,7 +34,7 @@ fn found() -> Judgement {
 }
 
 #[test]
-fn forms_are_as_they_were() {
+fn reports_match_golden_files() {
     let found = found();
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
     for form in Form::ALL {
@@ -44,12 +44,12 @@ fn forms_are_as_they_were() {
             std::fs::write(&file, &seen).unwrap();
         }
         let expect = std::fs::read_to_string(&file).unwrap_or_default();
-        assert!(seen == expect, "{} is not what it was: look at it by UPDATE_EXPECT=1\n{seen}", file.display());
+        assert!(seen == expect, "{} differs; regenerate it with UPDATE_EXPECT=1 and review the diff\n{seen}", file.display());
     }
 }
 
 #[test]
-fn the_gist_names_the_worst() {
+fn summary_lists_failed_metrics() {
     let seen = gist(&found());
     assert_eq!(seen, "worse than its parent: wall-time +28.4 %, throughput −15.8 %, errors +∞ %");
 }

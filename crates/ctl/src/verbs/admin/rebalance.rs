@@ -1,4 +1,4 @@
-//! `ekiden rebalance`: fills nodes that are emptier than others.
+//! `ekiden rebalance`: moves instances to underused nodes.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -12,34 +12,33 @@ use wire::v3;
 
 const PATH: &str = "/v3/rebalance";
 
-/// Move instances to nodes that are better for them, such as one that has come back empty.
+/// Move instances to better nodes, such as one that has just rejoined empty.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Rebalance {
-    /// Say what would be done, and do nothing
+    /// Show the planned moves without changing anything
     #[arg(long, alias = "plan")]
     dry_run: bool,
-    /// Have those stay that were told to move before, and have no successor yet
+    /// Cancel pending moves whose replacements have not been launched
     #[arg(long, conflicts_with = "dry_run")]
     cancel: bool,
-    /// End at once, while the instances move
+    /// Return immediately, while the instances move
     #[arg(long, conflicts_with_all = ["dry_run", "cancel"])]
     no_wait: bool,
-    /// Wait for so long at most; the instances go on moving
+    /// The maximum time to wait; the moves continue after a timeout
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = wire::time::parse_duration)]
     timeout: Duration,
 }
 
-const AFTER_HELP: &str = "\
-Nothing that runs is moved by itself. It says first which instances would go where, what is better then, and what cannot \
-go. An instance ends when its successor serves elsewhere, so that no app ever has fewer than it wants. Where something would \
-still be better off elsewhere at the end, that is exit code 8.";
+const AFTER_HELP: &str = "Ekiden never rebalances automatically. This command first shows which instances would move where and why, \
+         and which cannot move. Each instance stops only once its replacement is healthy, so no app drops below its \
+         desired count. The exit code is 8 if further moves would still help at the end.";
 
 impl Rebalance {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         if self.cancel {
             session.tell_empty(Request::delete(PATH)).await?;
-            session.note("nothing more moves");
+            session.note("pending moves cancelled");
             return Ok(());
         }
         let (plan, value) = plan(session).await?;
@@ -63,7 +62,7 @@ impl Rebalance {
         self.follow(session).await
     }
 
-    /// Waits until all have gone that were told to.
+    /// Waits until all requested moves are done.
     async fn follow(&self, session: &mut Session<'_>) -> Result<()> {
         let begun = Instant::now();
         let mut told = None;
@@ -74,11 +73,11 @@ impl Rebalance {
             }
             let left = text::count(plan.moving as usize, "instance");
             if told.replace(plan.moving) != Some(plan.moving) {
-                session.note(&format!("{left} to go"));
+                session.note(&format!("{left} left to move"));
             }
             let Some(rest) = self.timeout.checked_sub(begun.elapsed()) else {
-                let help = "they go on moving; `ekiden rebalance --cancel` would end that";
-                return Err(Error::new(Kind::TimedOut, format!("{left} are still to go")).hint(help));
+                let help = "the moves continue; cancel them with `ekiden rebalance --cancel`";
+                return Err(Error::new(Kind::TimedOut, format!("timed out with {left} left to move")).hint(help));
             };
             tokio::time::sleep(session.pace().look.min(rest)).await;
         }
@@ -91,24 +90,24 @@ async fn plan(session: &Session<'_>) -> Result<(v3::Rebalance, Value)> {
 
 fn tell(session: &mut Session<'_>, plan: &v3::Rebalance) {
     if plan.moving > 0 {
-        session.note(&format!("{} were told to move before", text::count(plan.moving as usize, "instance")));
+        session.note(&format!("already moving {}", text::count(plan.moving as usize, "instance")));
     } else if plan.moves.is_empty() {
-        session.note_toned("✓ ", Tone::Good, "no instance would be much better off elsewhere");
+        session.note_toned("✓ ", Tone::Good, "no move would noticeably improve the balance");
     }
     for it in &plan.moves {
-        session.note(&format!("{}  goes from {} to {}: {}", it.app, it.from, it.to, it.why));
+        session.note(&format!("{}  moves from {} to {}: {}", it.app, it.from, it.to, it.why));
     }
     for it in &plan.stays {
         session.note_toned("! ", Tone::Busy, &format!("{}  stays: {}", it.app, it.why));
     }
 }
 
-/// All were told have gone, or stay because that had lost its sense.
+/// Reports the result once every move has finished or become unnecessary.
 fn end(session: &mut Session<'_>, plan: &v3::Rebalance) -> Result<()> {
     if plan.moves.is_empty() {
-        session.note_toned("✓ ", Tone::Good, "every instance is where it is well off, or cannot go");
+        session.note_toned("✓ ", Tone::Good, "every instance is well placed or cannot move");
         return Ok(());
     }
-    let what = format!("{} would still be better off elsewhere", text::count(plan.moves.len(), "instance"));
-    Err(Error::new(Kind::CannotPlace, what).hint("say it once more: `ekiden rebalance`"))
+    let what = format!("moving {} would still improve the balance", text::count(plan.moves.len(), "instance"));
+    Err(Error::new(Kind::CannotPlace, what).hint("run `ekiden rebalance` again"))
 }

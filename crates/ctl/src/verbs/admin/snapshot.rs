@@ -1,4 +1,4 @@
-//! `ekiden snapshot`: all that the cluster knows, in a file.
+//! `ekiden snapshot`: backups of the cluster state.
 
 mod inspect;
 mod save;
@@ -7,12 +7,12 @@ use crate::client::session::Session;
 use crate::error::Result;
 use clap::Subcommand;
 
-/// What is to be done with snapshots.
+/// The subcommands of `ekiden snapshot`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Snapshot {
-    /// Write all that the cluster knows to a file
+    /// Save the cluster state to a file
     Save(save::Save),
-    /// Say what is in such a file, and whether it is whole; without a cluster
+    /// Verify a snapshot file and show its contents, without a cluster
     Inspect(inspect::Inspect),
 }
 

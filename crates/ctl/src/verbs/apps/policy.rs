@@ -1,4 +1,4 @@
-//! `ekiden policy`: what apps of a group may ask for, and how much they may take together.
+//! `ekiden policy`: the permissions and quotas of a group's apps.
 
 mod list;
 mod rm;
@@ -12,17 +12,17 @@ use clap::Subcommand;
 use wire::v2::Number;
 use wire::v3;
 
-/// What is to be done with run policies.
+/// The subcommands of `ekiden policy`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Policy {
-    /// Say what the apps of a group may ask for
+    /// Set a group's run policy
     Set(set::Set),
-    /// List run policies, and how much of their quotas is taken
+    /// List run policies and their quota usage
     #[command(alias = "ls")]
     List(list::List),
-    /// Show the run policy of a group
+    /// Show a group's run policy
     Show(show::Show),
-    /// Remove a run policy; those of the groups around it go on holding
+    /// Remove a group's run policy; those of its parent groups still apply
     #[command(alias = "remove")]
     Rm(rm::Rm),
 }
@@ -38,12 +38,12 @@ impl Policy {
     }
 }
 
-/// Where a run policy is found.
+/// Returns the API path of a run policy.
 fn path(id: &str) -> String {
     format!("/v3/policies{}", text::app_id(id))
 }
 
-/// Its rules, each with what it allows, and its quotas with what is taken.
+/// Lists a policy's rules, and its quotas with their usage.
 fn rules(it: &v3::RunPolicy) -> Vec<(&'static str, String)> {
     let list =
         |it: &Option<Vec<String>>| it.as_ref().map(|it| if it.is_empty() { "none".to_owned() } else { it.join(", ") });
@@ -54,10 +54,10 @@ fn rules(it: &v3::RunPolicy) -> Vec<(&'static str, String)> {
     let count = |it: Option<u64>| it.map(|it| Number(it as f64));
     let rules = [
         ("registries", list(&it.registries)),
-        ("digests", it.digests.then(|| "images must have one".to_owned())),
+        ("digests", it.digests.then(|| "required".to_owned())),
         ("networks", list(&it.networks)),
         ("parameters", list(&it.parameters)),
-        ("root", it.no_root.then(|| "nobody".to_owned())),
+        ("root", it.no_root.then(|| "not allowed".to_owned())),
         ("host volumes", list(&it.host_volumes)),
         ("instances", amount(count(it.quota.instances), count(used.instances), "")),
         ("cpus", amount(it.quota.cpus, used.cpus, "")),

@@ -10,13 +10,13 @@ use clap::Args;
 use wire::v2::{Queue as List, QueueItem};
 use wire::v3::{AppSummaryList, Explanation};
 
-/// Of so many apps it is said at once why they wait; of more each can be asked for.
+/// The number of apps to explain automatically.
 const EXPLAINED_MAX: usize = 10;
 
-/// What waits, since when, and why.
+/// Show what is waiting to launch, for how long, and why.
 #[derive(Clone, Debug, Args)]
 pub struct Queue {
-    /// Only this app or pod
+    /// Show only this app or pod
     #[arg(value_parser = text::id)]
     pub(crate) app: Option<String>,
 }
@@ -33,24 +33,24 @@ impl Queue {
         }
         if all.len() > EXPLAINED_MAX {
             session
-                .note(&format!("`ekiden explain APP` says why each of the {} others waits", all.len() - EXPLAINED_MAX));
+                .note(&format!("run `ekiden explain APP` for each of the other {}", all.len() - EXPLAINED_MAX));
         }
         Ok(())
     }
 }
 
-/// Prints what waits, or only this of it, and returns the paths that people want to know more of.
+/// Prints the launch queue, or one entry of it, and returns the IDs to explain.
 pub(crate) async fn list(session: &mut Session<'_>, only: Option<&str>) -> Result<Vec<String>> {
     let only = only.map(text::app_id);
     if session.is_json() {
-        // Programs get the queue as Marathon's users know it.
+        // Machine-readable output is Marathon's queue.
         let (list, value) = session.ask::<List>(Request::get("/v2/queue")).await?;
         let is_wanted = |it: &QueueItem| only.as_ref().is_none_or(|wanted| wanted == it.id());
         session.list((&list.queue, &value["queue"]), is_wanted, (&[], |_: &_, _: &_| Vec::new()), "")?;
         return Ok(Vec::new());
     }
     let waiting = if let Some(id) = &only {
-        // Who asks for one wants to know how it is, whatever the queue says at this moment.
+        // Show a requested app even if it is not in the queue.
         vec![status::summary(session, id).await?.0]
     } else {
         let (all, _) = session.ask::<AppSummaryList>(Request::get("/v3/apps")).await?;
@@ -66,7 +66,7 @@ pub(crate) async fn list(session: &mut Session<'_>, only: Option<&str>) -> Resul
             status::restarts(session, &it.how).unwrap_or_default().into(),
         ]);
     }
-    session.table(&table, "Nothing waits.")?;
-    // Programs that read tables read no sentences.
+    session.table(&table, "Nothing is waiting.")?;
+    // Explanations would break machine-readable tables.
     Ok(waiting.into_iter().filter(|_| session.is_for_people()).map(|it| it.id).collect())
 }

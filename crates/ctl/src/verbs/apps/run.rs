@@ -21,7 +21,7 @@ use std::time::Duration;
 use wire::v2::{AppSingle, DeploymentResult};
 use wire::v3::{AppSummary, Deployed, Deployment, EnvironmentList, EnvironmentRequest, JobRun};
 
-/// What ran can be looked at for so much longer, where nobody waited for it.
+/// How long a detached run stays available after its timeout.
 const KEPT: Duration = Duration::from_hours(24);
 
 /// The labels that define an app's release command. A one-off copy must not run it.
@@ -30,46 +30,42 @@ const RELEASE_LABELS: &str = "EKIDEN_RELEASE";
 /// How many polls a run may take to start before the reason for the wait is printed: five seconds.
 const QUIET_POLLS: u32 = 50;
 
-/// Run a job now, or a command with all that an app has.
+/// Run a job now, or a one-off command with an app's configuration.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Run {
-    /// The job, or the app whose image, environment and secrets the command gets
+    /// The job, or the app whose image, environment and secrets the command uses
     #[arg(value_parser = text::id)]
     pub(crate) id: String,
-    /// The command and its arguments, behind `--`
+    /// The command and its arguments, after `--`
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<String>,
-    /// Another image than the app's
+    /// Use this image instead of the app's
     #[arg(long, requires = "command")]
     image: Option<String>,
-    /// One more variable, or another value; may be given more than once
+    /// Set an environment variable; repeatable
     #[arg(short = 'e', long = "env", value_name = "NAME=VALUE", requires = "command", value_parser = variable)]
     variables: Vec<(String, String)>,
-    /// The command has failed when it takes longer
+    /// Fail the command if it runs longer than this
     #[arg(long, value_name = "TIME", default_value = "1h", requires = "command", value_parser = wire::time::parse_duration)]
     timeout: Duration,
-    /// Do not wait for its end
+    /// Do not wait for it to finish
     #[arg(short, long)]
     detach: bool,
-    /// End a run of the job that is under way, and begin anew
+    /// Stop the job's current run and start a new one
     #[arg(long)]
     force: bool,
 }
 
-const AFTER_HELP: &str = "\
-It prints what the job or the command writes, and ends with its exit code. A command runs once, on any node, in a group of \
-its own that goes with it: it has the app's secrets, networks and mounted directories, but not its ports, its health checks \
-and the volumes that its instances keep.
-
-  ekiden run /pay/backup                     the job, now
-  ekiden run /pay/api -- ./manage.py check   a command
-";
+const AFTER_HELP: &str = "Prints the output of the job or command and exits with its exit code. A one-off command runs on any node, \
+         in a temporary group. It gets the app's secrets, networks and host volumes, but not its ports, health \
+         checks or persistent volumes.\n\n  ekiden run /pay/backup                     run a job now\n  ekiden run \
+         /pay/api -- ./manage.py check   run a one-off command\n";
 
 fn variable(typed: &str) -> std::result::Result<(String, String), String> {
     match typed.split_once('=') {
         Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
-        _ => Err("a variable and its value are expected, such as LEVEL=debug".to_owned()),
+        _ => Err("expected NAME=VALUE, such as LEVEL=debug".to_owned()),
     }
 }
 
@@ -89,24 +85,24 @@ impl Run {
         ended
     }
 
-    /// Has a job run.
+    /// Starts a run of the job.
     async fn restart(&self, session: &Session<'_>) -> Result<Accepted> {
         let id = text::app_id(&self.id);
         let (app, _) = session.ask::<AppSummary>(Request::get(format!("/v3/apps{id}"))).await?;
         let Some(job) = app.job else {
-            let err = Error::new(Kind::Usage, format!("{id} is no job, which would end by itself"));
-            return Err(err.hint(format!("`ekiden run {id} -- COMMAND` runs a command with all that it has")));
+            let err = Error::new(Kind::Usage, format!("{id} is not a job"));
+            return Err(err.hint(format!("to run a one-off command with its configuration, use `ekiden run {id} -- COMMAND`")));
         };
         if let Some(run) = job.run.filter(|_| !self.force) {
-            let what = format!("run {} of {id} is under way since {}", run.number, run.started_at);
-            return Err(Error::new(Kind::Locked, what).hint("`--force` ends it, and begins anew"));
+            let what = format!("run {} of {id} has been in progress since {}", run.number, run.started_at);
+            return Err(Error::new(Kind::Locked, what).hint("use `--force` to stop it and start a new run"));
         }
         let request = Request::post(format!("/v2/apps{id}/restart"), "").with_flag("force", self.force);
         let (result, _) = session.ask::<DeploymentResult>(request).await?;
         Ok(Accepted::new(id, result, "started"))
     }
 
-    /// Begins the command, in a group of its own.
+    /// Starts the command in a temporary group.
     async fn begin(&self, session: &Session<'_>) -> Result<(Place, Accepted)> {
         let of = text::app_id(&self.id);
         let (_, value) = session.ask::<AppSingle>(Request::get(format!("/v2/apps{of}"))).await?;
@@ -117,7 +113,7 @@ impl Run {
         definition.insert("id".to_owned(), id.clone().into());
         let ttl = format!("{}s", (self.timeout + KEPT).as_secs());
         let (list, _) = session.ask::<EnvironmentList>(Request::get("/v3/environments")).await?;
-        // Environments do not lie in each other: what is in one goes with that.
+        // Environments cannot be nested. A group inside one is removed with it.
         let is_guest = list.environments.iter().any(|it| of.starts_with(&format!("{}/", it.path)));
         let place = Place { group, is_guest };
         if !is_guest {
@@ -137,7 +133,7 @@ impl Run {
         Ok((place, Accepted::new(id, result, "started")))
     }
 
-    /// The app's definition as that of a job with this command.
+    /// Converts the app's definition to a job that runs the command.
     fn definition(&self, app: &Value) -> Result<Map<String, Value>> {
         let mut job = appfile::once(app, &self.command).map_err(|what| Error::new(Kind::Usage, what))?;
         if let Some(labels) = job["labels"].as_object_mut() {
@@ -152,24 +148,24 @@ impl Run {
         }
         match job {
             Value::Object(fields) => Ok(fields),
-            _ => Err(Error::new(Kind::Unexpected, "the app's definition is none")),
+            _ => Err(Error::new(Kind::Unexpected, "the app's definition is not an object")),
         }
     }
 
-    /// Prints what it writes until it ends.
+    /// Prints the run's output until it finishes.
     async fn watch(&self, session: &mut Session<'_>, accepted: Accepted) -> Result<()> {
         if self.detach {
             return change::finish(session, vec![accepted], &Wait::default()).await;
         }
         let Accepted { app, deployment, .. } = accepted;
         session.set_following([deployment.clone()]);
-        // Formats for programs list log lines instead.
+        // Machine-readable formats list log lines instead.
         let mut output = session.is_for_people().then(|| Output::new(&deployment));
         let (logs, mut lines) = (Logs::of_deployment(&deployment), Stream::new(false, None));
         let (mut reasons, mut n_polls) = (Reasons::default(), 0_u32);
         let ended = loop {
             let seen: Deployment = ask_patiently(session, format!("/v3/deployments/{deployment}")).await?;
-            // After the look: what it wrote before its end is read.
+            // Read after polling the status, so that no output from before the exit is missed.
             match &mut output {
                 Some(_) if seen.status != "running" => {}
                 Some(output) => output.copy(session).await?,
@@ -202,11 +198,11 @@ impl Run {
         let kind = result.err().map_or(Kind::Unexpected, |it| it.kind);
         let err = Error::new(kind, format!("the output is incomplete: {problem}"));
         let err = err.detail(format!("the command itself exited with code {}", run.exit_code.unwrap_or(0)));
-        Err(err.hint(format!("`ekiden logs {app}` prints what the container's log holds")))
+        Err(err.hint(format!("run `ekiden logs {app}` to see the container's log")))
     }
 }
 
-/// Repeats a request while the cluster is unavailable, as it is during a leader election.
+/// Retries a request while the cluster is unavailable, as it is during a leader election.
 async fn ask_patiently<T: DeserializeOwned>(session: &Session<'_>, path: String) -> Result<T> {
     loop {
         match session.ask::<T>(Request::get(&path)).await {
@@ -218,15 +214,15 @@ async fn ask_patiently<T: DeserializeOwned>(session: &Session<'_>, path: String)
     }
 }
 
-/// Where a command runs.
+/// The temporary group of a one-off command.
 struct Place {
     group: String,
-    /// It is in an environment of somebody else.
+    /// Whether it is inside an existing environment.
     is_guest: bool,
 }
 
 impl Place {
-    /// Leaves nothing.
+    /// Removes the group.
     async fn clear(&self, session: &Session<'_>) -> Result<()> {
         if self.is_guest {
             let request = Request::delete(format!("/v2/groups{}", self.group)).with_flag("force", true);
@@ -236,7 +232,7 @@ impl Place {
     }
 }
 
-/// Turns the end of a run into the command's result.
+/// Converts the outcome of a run to the command's result.
 fn conclude(app: &str, is_one_off: bool, ended: &Deployment, run: &JobRun) -> Result<()> {
     match (run.result.as_deref(), run.exit_code) {
         (Some("succeeded"), _) => Ok(()),

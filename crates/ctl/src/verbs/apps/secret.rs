@@ -1,4 +1,4 @@
-//! `ekiden secret`: values that apps have, and that nobody reads.
+//! `ekiden secret`. Secret values are write-only.
 
 mod import;
 mod list;
@@ -11,19 +11,19 @@ use crate::error::Result;
 use crate::text;
 use clap::Subcommand;
 
-/// What is to be done with secrets.
+/// The subcommands of `ekiden secret`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Secret {
-    /// Give a secret a value, from stdin or a file
+    /// Set a secret's value from stdin or a file
     Set(set::Set),
     /// Set the secrets of a Compose project from its .env, env files and secret files
     Import(import::Import),
-    /// List secrets and who has them; never a value
+    /// List secrets and the apps that use them
     #[command(alias = "ls")]
     List(list::List),
-    /// List when a secret was set, and by whom
+    /// List a secret's versions
     Versions(versions::Versions),
-    /// Remove a secret that nobody has
+    /// Remove an unused secret
     #[command(alias = "remove")]
     Rm(rm::Rm),
 }
@@ -40,7 +40,7 @@ impl Secret {
     }
 }
 
-/// Where a secret is found.
+/// Returns the API path of a secret.
 fn path(id: &str) -> String {
     format!("/v3/secrets{}", text::app_id(id))
 }

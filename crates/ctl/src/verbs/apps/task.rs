@@ -1,4 +1,4 @@
-//! `ekiden task`: tasks, which are the instances of apps.
+//! `ekiden task`: the instances of apps.
 
 mod kill;
 mod list;
@@ -15,18 +15,18 @@ use clap::Subcommand;
 use serde_json::Value;
 use wire::v2;
 
-/// What is to be done with tasks.
+/// The subcommands of `ekiden task`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Task {
     /// List tasks
     #[command(alias = "ls")]
     List(list::List),
-    /// Show one task
+    /// Show a task
     #[command(alias = "get")]
     Show(show::Show),
-    /// Kill tasks; others take their places
+    /// Kill tasks so that they are replaced
     Kill(kill::Kill),
-    /// Kill one task; another takes its place
+    /// Kill one task so that it is replaced
     Stop(stop::Stop),
 }
 
@@ -41,7 +41,7 @@ impl Task {
     }
 }
 
-/// Tasks as a table.
+/// Formats tasks as a table.
 pub(crate) fn table(session: &Session<'_>, tasks: &[v2::Task]) -> Table {
     let mut table = Table::new(&["ID", "APP", "NODE", "PORTS", "STATE", "HEALTH", "VERSION", "AGE"]);
     for task in tasks {
@@ -62,12 +62,12 @@ pub(crate) fn table(session: &Session<'_>, tasks: &[v2::Task]) -> Table {
     table
 }
 
-/// Where a task runs: the node's name. Several nodes may have one address, as on a laptop.
+/// Returns the name of a task's node. Several nodes may share an address, as on a laptop.
 fn node(task: &v2::Task) -> &str {
     task.slave_id.as_deref().unwrap_or(&task.host)
 }
 
-/// The one task of this id, or with this end of it; as its type and as it was printed.
+/// Finds the single task whose ID ends with `typed`, both parsed and as raw JSON.
 pub(crate) async fn find(session: &Session<'_>, typed: &str) -> Result<(v2::Task, Value)> {
     let (all, value) = session.ask::<v2::TaskList>(Request::get("/v2/tasks")).await?;
     let values = value["tasks"].as_array().into_iter().flatten();
@@ -75,16 +75,16 @@ pub(crate) async fn find(session: &Session<'_>, typed: &str) -> Result<(v2::Task
     let n = found.len();
     match found.pop() {
         Some((task, value)) if n == 1 => Ok((task, value.clone())),
-        Some(_) => Err(Error::new(Kind::Usage, format!("`{typed}` may be {n} tasks"))),
+        Some(_) => Err(Error::new(Kind::Usage, format!("`{typed}` is ambiguous: it matches {n} tasks"))),
         None => Err(unknown(typed)),
     }
 }
 
 fn unknown(typed: &str) -> Error {
-    Error::new(Kind::NotFound, format!("there is no task `{typed}`")).hint("`ekiden task list` shows what there is")
+    Error::new(Kind::NotFound, format!("task `{typed}` not found")).hint("list tasks with `ekiden task list`")
 }
 
-/// `TASK_RUNNING` as people say it.
+/// Converts `TASK_RUNNING` to `Running`.
 pub(crate) fn state(state: &str) -> String {
     let word = state.strip_prefix("TASK_").unwrap_or(state).to_lowercase();
     let mut letters = word.chars();
@@ -100,7 +100,7 @@ fn health(task: &v2::Task) -> (&'static str, Tone) {
     }
 }
 
-/// Whether an answer counts against the task: one in its grace period does not.
+/// Returns whether a health check is failing. Failures in the grace period do not count.
 pub(crate) fn is_unhealthy(result: &v2::Health) -> bool {
     !result.alive && result.consecutive_failures.0 > 0.0
 }

@@ -1,4 +1,4 @@
-//! `ekiden token`: by what users are known, and what each may do.
+//! `ekiden token`: API tokens and their roles.
 
 mod create;
 mod list;
@@ -8,15 +8,15 @@ use crate::client::session::Session;
 use crate::error::Result;
 use clap::Subcommand;
 
-/// What is to be done with tokens.
+/// The subcommands of `ekiden token`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Token {
-    /// Make a token for a person or a program, and print it once
+    /// Create an API token and print it once
     Create(create::Create),
-    /// List who has a token, and for what
+    /// List tokens with their roles and scopes
     #[command(alias = "ls")]
     List(list::List),
-    /// End a token: its owner may do nothing any more
+    /// Revoke a token
     #[command(alias = "rm")]
     Revoke(revoke::Revoke),
 }

@@ -1,4 +1,4 @@
-//! `ekiden preview`: what a pull request changes, running beside what it does not change.
+//! `ekiden preview`: preview environments for pull requests.
 
 mod down;
 mod extend;
@@ -19,25 +19,25 @@ use clap::{Args, Subcommand};
 use std::collections::BTreeMap;
 use wire::v3::{CopyRequest, EnvironmentRequest};
 
-/// What is to be done with previews.
+/// The subcommands of `ekiden preview`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Preview {
-    /// Run changed apps of a pull request beside all others of a base
+    /// Create or update a preview of the apps that a pull request changes
     Up(up::Up),
-    /// List previews, and until when each is there
+    /// List previews and when they expire
     #[command(alias = "ls")]
     List(list::List),
-    /// Show the apps of a preview, and where they are found
+    /// Show a preview's apps and their addresses
     Show(show::Show),
-    /// Have a preview go on for longer
+    /// Extend a preview's lifetime
     Extend(extend::Extend),
-    /// Give a preview another image, or one more app of its base
+    /// Change an image in a preview, or add an app from its base
     Swap(swap::Swap),
-    /// Have a preview run nothing for a while
+    /// Suspend a preview's apps
     Sleep(sleep::Sleep),
-    /// Have a preview that sleeps run again
+    /// Resume a suspended preview
     Wake(wake::Wake),
-    /// End a preview: nothing of it is left
+    /// Remove a preview and everything in it
     Down(down::Down),
 }
 
@@ -56,10 +56,10 @@ impl Preview {
     }
 }
 
-/// Which preview is meant.
+/// Selects a preview.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Which {
-    /// The number of the pull request, or the preview's name; in a CI job that of its pull request
+    /// The pull request number or the preview's name [default: the CI job's pull request]
     #[arg(value_parser = text::id)]
     name: Option<String>,
     #[command(flatten)]
@@ -68,30 +68,31 @@ pub(crate) struct Which {
 
 impl Which {
     async fn path(&self, session: &Session<'_>) -> Result<String> {
-        let name = self.name.clone().map_or_else(|| pr_of_ci(session, "name it, such as 1423"), Ok)?;
+        let name = self.name.clone().map_or_else(|| pr_of_ci(session, "specify its number, such as 1423"), Ok)?;
         self.place.path(session, &name).await
     }
 }
 
-/// The number of the pull request that the CI job is about; `otherwise` is what helps where that is not known.
+/// Returns the CI job's pull request number, or an error with the hint `otherwise`.
 fn pr_of_ci(session: &Session<'_>, otherwise: &str) -> Result<String> {
     let number = session.provenance().get("git").and_then(|it| it["pr"].as_str()).map(str::to_owned);
-    number.ok_or_else(|| Error::new(Kind::Usage, "nobody knows which pull request it is").hint(otherwise))
+    number.ok_or_else(|| Error::new(Kind::Usage, "cannot detect the pull request").hint(otherwise))
 }
 
-/// Where previews are.
+/// Selects the group that contains the previews.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Place {
-    /// The project that they are of, so that the pull requests of two repositories do not meet
+    /// The project, which keeps the previews of different repositories apart
     #[arg(long, value_name = "NAME", value_parser = text::id)]
     project: Option<String>,
-    /// The group that has all previews [default: /previews, or SCOPE/previews with a token that is limited to SCOPE]
+    /// The group that contains the previews [default: /previews, or SCOPE/previews with a token that is limited to
+    /// SCOPE]
     #[arg(long = "in", value_name = "ID", value_parser = text::id)]
     group: Option<String>,
 }
 
 impl Place {
-    /// Returns the group that has the previews, which depends on the scope of the caller's token.
+    /// Returns the group that contains the previews, which depends on the scope of the caller's token.
     async fn group(&self, session: &Session<'_>) -> Result<String> {
         let caller = match self.group {
             Some(_) => None,
@@ -118,16 +119,16 @@ impl Place {
     }
 }
 
-/// The group that has the previews unless the user or the token's scope chooses another.
+/// The default group for previews.
 const PREVIEWS: &str = "/previews";
 
-/// Returns a preview's path inside its group. A number is that of a pull request.
+/// Returns a preview's path inside its group. A number refers to a pull request.
 fn environment_name(name: &str) -> String {
     let is_number = name.bytes().all(|it| it.is_ascii_digit());
     if is_number { format!("/pr-{name}") } else { text::app_id(name) }
 }
 
-/// What to do with the release commands of the copied apps.
+/// How to treat the release commands of the copied apps.
 #[derive(Clone, Debug, Args)]
 struct ReleaseOptions {
     /// Run release commands even if they could migrate a database that the preview shares with its base
@@ -149,39 +150,39 @@ impl ReleaseOptions {
     }
 }
 
-/// `pay/api=registry.example/pay-api:pr-7`, as typed.
+/// Parses `pay/api=registry.example/pay-api:pr-7`.
 fn image(typed: &str) -> Result<(String, String), String> {
     match typed.split_once('=') {
         Some((app, image)) if !app.is_empty() && !image.is_empty() => {
             Ok((app.trim_matches('/').to_owned(), image.to_owned()))
         }
-        _ => Err("an app and its image are expected, such as pay/api=registry.example/pay-api:pr-7".to_owned()),
+        _ => Err("expected APP=IMAGE, such as pay/api=registry.example/pay-api:pr-7".to_owned()),
     }
 }
 
-/// Puts a preview to sleep, or wakes it.
+/// Suspends or resumes a preview.
 async fn rest(session: &mut Session<'_>, path: &str, sleeps: bool, force: bool, wait: &Wait) -> Result<()> {
     let body =
         EnvironmentRequest { asleep: Some(sleeps), force: force.then_some(true), ..EnvironmentRequest::default() };
     let accepted = env::put(session, path, &body).await?;
     if accepted.is_empty() {
-        session.note(if sleeps { "it sleeps already" } else { "it is awake already" });
+        session.note(if sleeps { "the preview is already suspended" } else { "the preview is not suspended" });
         return change::done(session, "unchanged");
     }
     change::finish(session, accepted, wait).await
 }
 
-/// `pay/db=/staging-db@latest`, as typed.
+/// Parses `pay/db=/staging-db@latest`.
 fn snapshot(typed: &str) -> Result<(String, String), String> {
     match typed.split_once('=') {
         Some((app, name)) if !app.is_empty() && !name.is_empty() => {
             Ok((app.trim_matches('/').to_owned(), name.to_owned()))
         }
-        _ => Err("an app and a snapshot are expected, such as pay/db=/staging-db@latest".to_owned()),
+        _ => Err("expected APP=SNAPSHOT, such as pay/db=/staging-db@latest".to_owned()),
     }
 }
 
-/// The copies with these images, and with these data.
+/// Combines the image and data overrides by app.
 fn copies(images: &[(String, String)], data: &[(String, String)]) -> BTreeMap<String, CopyRequest> {
     let mut copies: BTreeMap<String, CopyRequest> = BTreeMap::new();
     for (app, image) in images {
@@ -198,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_preview_is_known_by_its_number_its_name_and_its_project() {
+    fn builds_preview_path_from_number_name_and_project() {
         for (name, project, group, expect) in [
             ("1423", None, "/previews", "/previews/pr-1423"),
             ("1423", Some("pay"), "/previews", "/previews/pay/pr-1423"),

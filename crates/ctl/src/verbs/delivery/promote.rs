@@ -9,35 +9,34 @@ use crate::verbs::deploying::deploy;
 use clap::Args;
 use serde_json::{Map, Value, json};
 
-/// Bring a release to an environment.
+/// Promote a release to an environment.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Promote {
     /// The release, such as 1.4.0 or pay/1.4.0
     #[arg(value_parser = text::id)]
     release: String,
-    /// The environment, one of those in the release's app file
+    /// An environment from the release's app file
     #[arg(long, value_name = "NAME")]
     to: String,
-    /// Wait so long for deployments that hold one of the apps, and not end at once
+    /// If another deployment locks one of the apps, wait up to this long instead of failing
     #[arg(long, value_name = "TIME")]
     wait_for_lock: Option<String>,
-    /// Take over from deployments under way
+    /// Override running deployments
     #[arg(long)]
     force: bool,
-    /// Roll the deployment back when it has failed
+    /// Roll back if the deployment fails
     #[arg(long)]
     rollback: bool,
-    /// The deployment has failed when it makes no progress for so long; 0 waits for ever
+    /// Fail the deployment if it makes no progress for this long; 0 disables
     #[arg(long, value_name = "TIME")]
     deadline: Option<String>,
     #[command(flatten)]
     wait: Wait,
 }
 
-const AFTER_HELP: &str = "\
-It deploys the release's app file as it was, with the differences that the environment has in it, and the very images that \
-were released. An older release brings that back. `ekiden flow` says how long releases take, and where that time goes.";
+const AFTER_HELP: &str = "Deploys the release's app file with the environment's overrides and exactly the released images. To roll \
+         back, promote an older release. `ekiden release stats` shows how long releases take, by stage.";
 
 impl Promote {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

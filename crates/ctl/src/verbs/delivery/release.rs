@@ -1,4 +1,4 @@
-//! `ekiden release`: what a build has made, under a name.
+//! `ekiden release`: named, versioned build results.
 
 mod create;
 mod diff;
@@ -16,19 +16,19 @@ use clap::Subcommand;
 use serde_json::Value;
 use wire::v3::{Release as Made, ReleaseContent};
 
-/// What is to be done with releases.
+/// The subcommands of `ekiden release`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Release {
-    /// Keep what a build has made: app file, images and change log, under the next version
+    /// Create a release from the app file, its images and the commit log
     Create(create::Create),
-    /// List releases, the newest first
+    /// List releases, newest first
     #[command(alias = "ls")]
     List(list::List),
-    /// Show a release: its commit, its images and its notes
+    /// Show a release's notes and images
     Show(show::Show),
-    /// Print the change log of a release
+    /// Print a release's notes
     Notes(notes::Notes),
-    /// Say what differs between two releases
+    /// Show the differences between two releases
     Diff(diff::Diff),
 }
 
@@ -44,29 +44,29 @@ impl Release {
     }
 }
 
-/// Finds a release by its name, or by its project and its name: `pay/1.4.0`. Without a project it is that of the app file here.
+/// Fetches a release by name or as `pay/1.4.0`. The project defaults to that of the local app file.
 pub(crate) async fn get(session: &Session<'_>, typed: &str) -> Result<(Made, Value)> {
     let name = typed.trim_matches('/');
     let path = if name.contains('/') { text::app_id(name) } else { format!("{}/{name}", project_here(session)?) };
     session.ask::<Made>(Request::get(format!("/v3/releases{path}"))).await
 }
 
-/// The project of the app file in this directory, as a path; empty: it names none.
+/// Returns the local app file's project as a path, or an empty string.
 fn project_here(session: &Session<'_>) -> Result<String> {
-    let file = file::own(session).map_err(|err| err.hint("name the project too, as `pay/1.4.0`"))?;
+    let file = file::own(session).map_err(|err| err.hint("include the project, as in `pay/1.4.0`"))?;
     let text = file::read_file(session, &file)?;
     Ok(project(&text, None))
 }
 
-/// The group that the apps of a file are in, as a path; empty: it names none.
+/// Returns a file's project as a path, or an empty string.
 fn project(text: &str, environment: Option<&str>) -> String {
     let named = appfile::project_of(text, environment);
     named.map(|it| text::app_id(&it)).filter(|it| it != "/").unwrap_or_default()
 }
 
-/// The apps of a release as they are to be in an environment, each with the release's image.
+/// Returns a release's apps for an environment, with the released images.
 pub(crate) fn apps_of(content: &ReleaseContent, environment: Option<&str>) -> Result<Vec<App>> {
-    // Where the file says of none what is different, all are the same.
+    // A file without environments is the same in all of them.
     let environment = environment.filter(|_| appfile::has_environments(&content.file));
     let wish = Wish { environment: environment.map(str::to_owned), images: Vec::new() };
     let (mut apps, faults) = appfile::read(&content.file, &wish);
@@ -83,7 +83,7 @@ pub(crate) fn apps_of(content: &ReleaseContent, environment: Option<&str>) -> Re
     Ok(apps)
 }
 
-/// What an app is called in its project.
+/// Returns an app's name within its project.
 fn name_in<'a>(project: &str, id: &'a str) -> &'a str {
     id.strip_prefix(project).unwrap_or(id).trim_start_matches('/')
 }

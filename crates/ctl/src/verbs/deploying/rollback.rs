@@ -1,4 +1,4 @@
-//! `ekiden rollback`, which is `ekiden app rollback` as well.
+//! `ekiden rollback`, also available as `ekiden app rollback`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -17,29 +17,26 @@ pub struct Rollback {
     /// The app, pod or group, such as /shop/web or /shop
     #[arg(value_parser = text::id)]
     pub(crate) id: String,
-    /// The version to go back to, as `ekiden app versions` lists them; without it the last one that had another definition
-    /// and went well
+    /// The version to roll back to, as listed by `ekiden app versions` [default: the last successful one with a
+    /// different definition]
     #[arg(long, value_name = "VERSION")]
     to: Option<String>,
-    /// Do not pin it: whoever deploys next changes it
+    /// Do not pin the app, so that the next deploy can change it
     #[arg(long, conflicts_with_all = ["reason", "lasts", "link"])]
     no_pin: bool,
     #[command(flatten)]
     terms: Terms,
-    /// Take over from a deployment under way
+    /// Override a running deployment
     #[arg(long)]
     force: bool,
     #[command(flatten)]
     wait: Wait,
 }
 
-const AFTER_HELP: &str = "\
-The definition of the version comes back, and the number of instances stays as it is. `ekiden unpin ID` lets the app \
-change again.
-
-For a group, every app that the group's last change touched returns to its definition from before that change, in one \
-deployment. Apps that the change created keep running. A rollback does not undo migrations, and does not run release \
-commands or jobs that have already succeeded.";
+const AFTER_HELP: &str = "Restores the version's definition and keeps the current instance count. Run `ekiden unpin ID` to allow \
+         changes again.\n\nFor a group, every app that the group's last change touched returns to its definition \
+         from before that change, in one deployment. Apps that the change created keep running. A rollback does not \
+         undo migrations, and does not run release commands or jobs that have already succeeded.";
 
 impl Rollback {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -52,11 +49,11 @@ impl Rollback {
         if !done.apps.is_empty() {
             return self.finish_group(session, &id, &done).await;
         }
-        session.note(&format!("{id}: back to version {}", done.to));
+        session.note(&format!("{id}: rolling back to version {}", done.to));
         if let Some(lock) = &done.lock {
             tell(session, lock);
         }
-        // A version that is not new was there before.
+        // Without a new version, the app already had this definition.
         let did = if done.version == done.to { UNCHANGED } else { "rolled back" };
         let accepted = Accepted { app: id, deployment: done.deployment_id, version: done.version, did };
         change::finish(session, vec![accepted], &self.wait).await
@@ -64,7 +61,7 @@ impl Rollback {
 
     async fn finish_group(&self, session: &mut Session<'_>, group: &str, done: &v3::Rollback) -> Result<()> {
         for app in &done.apps {
-            session.note(&format!("{}: back to version {}", app.id, app.to));
+            session.note(&format!("{}: rolling back to version {}", app.id, app.to));
         }
         for app in &done.kept {
             session.note(&format!("{app}: not rolled back, because it has no earlier working version"));

@@ -1,4 +1,4 @@
-//! `ekiden runbook`: the pages that alerts lead to, in the program itself, for when there is nothing else.
+//! `ekiden runbook`: the alert runbooks, embedded so that they work offline.
 
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
@@ -6,7 +6,7 @@ use crate::output::table::Table;
 use clap::Args;
 use serde_json::json;
 
-/// Print what to do about an alert; without a name, list the alerts that have a page.
+/// Print the runbook for an alert, or list the alerts that have one. Works without a cluster.
 #[derive(Clone, Debug, Args)]
 pub struct Runbook {
     /// The alert, such as EkidenNodeLost or nodelost
@@ -14,11 +14,11 @@ pub struct Runbook {
     name: Option<String>,
 }
 
-/// A page.
+/// A runbook.
 struct Page {
     /// The alert's name.
     name: &'static str,
-    /// Markdown: the name as its heading, and one sentence a line.
+    /// Markdown, with the name as its heading and one sentence per line.
     text: &'static str,
 }
 
@@ -31,7 +31,7 @@ macro_rules! pages {
     };
 }
 
-/// In the order in which `deploy/prometheus/alerts.yml` has them.
+/// In the order of `deploy/prometheus/alerts.yml`.
 const PAGES: &[Page] = pages! {
     EkidenNoLeader EkidenMemberDown EkidenCommandsRefused EkidenDiskSlow EkidenClocksApart EkidenCertificateRunsOut
     EkidenBackupOld EkidenErrors
@@ -42,7 +42,7 @@ const PAGES: &[Page] = pages! {
 };
 
 impl Page {
-    /// Its first sentence.
+    /// Returns the first sentence.
     fn gist(&self) -> &'static str {
         self.text.lines().skip(1).find(|it| !it.is_empty()).unwrap_or_default()
     }
@@ -62,7 +62,7 @@ impl Runbook {
             let all: Vec<_> = PAGES.iter().map(|it| json!({ "alert": it.name, "text": it.text })).collect();
             return session.json(&all);
         }
-        let mut table = Table::new(&["ALERT", "WHAT IT MEANS"]);
+        let mut table = Table::new(&["ALERT", "SUMMARY"]);
         for it in PAGES {
             table.row(vec![it.name.into(), it.gist().into()]);
         }
@@ -70,14 +70,14 @@ impl Runbook {
     }
 }
 
-/// The page of an alert, whose name may be written in any case and without its beginning.
+/// Finds a runbook, ignoring case and the `Ekiden` prefix.
 fn find(typed: &str) -> Result<&'static Page> {
     let plain = |it: &str| {
         let it = it.to_lowercase().replace(['-', '_', ' '], "");
         it.strip_prefix("ekiden").unwrap_or(&it).to_owned()
     };
     PAGES.iter().find(|it| plain(it.name) == plain(typed)).ok_or_else(|| {
-        let err = Error::new(Kind::NotFound, format!("there is no page about `{typed}`"));
-        err.hint("`ekiden runbook` lists them")
+        let err = Error::new(Kind::NotFound, format!("no runbook for `{typed}`"));
+        err.hint("list the runbooks with `ekiden runbook`")
     })
 }

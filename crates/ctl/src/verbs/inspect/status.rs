@@ -1,4 +1,4 @@
-//! `ekiden status`: the cluster at a glance, or one app, pod or group of it. The words are the server's.
+//! `ekiden status`: an overview of the cluster, or of one app, pod or group.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -12,13 +12,13 @@ use std::fmt::Write as _;
 use wire::v2::LeaderInfo;
 use wire::v3::{AppStatus, AppSummary, AppSummaryList, Node, NodeList};
 
-/// More than so many that need attention are counted, not listed; `-o wide` lists them all.
+/// Further problems are only counted, unless the output is wide.
 const LISTED_MAX: usize = 30;
 
-/// How the cluster is: nodes, apps by status, and what needs attention.
+/// Show the status of nodes and apps, and list any problems.
 #[derive(Clone, Debug, Args)]
 pub struct Status {
-    /// Only this app or pod, such as /demo/web, or of all apps those in this group
+    /// Show only this app, pod or group, such as /demo/web
     #[arg(value_parser = text::id)]
     pub(crate) id: Option<String>,
 }
@@ -71,13 +71,13 @@ impl<'a> Trouble<'a> {
         (it.status != "ready").then(|| Self { what: &it.name, status: &it.status, said, since, restarts: 0 })
     }
 
-    /// What says more, and what to do.
+    /// Returns the command that explains the problem.
     fn next(&self) -> String {
         format!("ekiden explain {}", self.what)
     }
 }
 
-/// The cluster, and of its apps those in a group.
+/// Prints the cluster's status, limited to the apps in `group`.
 async fn all(session: &mut Session<'_>, group: &str) -> Result<()> {
     let (nodes, nodes_json) = session.ask::<NodeList>(Request::get("/v3/nodes")).await?;
     let request = Request::get("/v3/apps");
@@ -97,7 +97,7 @@ async fn all(session: &mut Session<'_>, group: &str) -> Result<()> {
     }
     let mut glance = String::new();
     let mut line = |name: &str, value: &str| {
-        writeln!(glance, "{name:<8}{}", text::line(value)).expect("a String takes all");
+        writeln!(glance, "{name:<8}{}", text::line(value)).expect("writing to a String cannot fail");
     };
     line("leader", leader.as_deref().unwrap_or("none"));
     line("nodes", &counted(nodes.nodes.iter().map(|it| it.status.as_str())));
@@ -126,12 +126,12 @@ async fn all(session: &mut Session<'_>, group: &str) -> Result<()> {
     }
     session.table(&table, "")?;
     if troubles.len() > n_listed {
-        session.note(&format!("and {} more: `ekiden status -o wide` lists them all", troubles.len() - n_listed));
+        session.note(&format!("and {} more; list them all with `ekiden status -o wide`", troubles.len() - n_listed));
     }
     Ok(())
 }
 
-/// `3: 2 ready, 1 lost`, the most first.
+/// Formats counts by status, most frequent first: `3: 2 ready, 1 lost`.
 fn counted<'a>(words: impl Iterator<Item = &'a str>) -> String {
     let mut counts: Vec<(&str, usize)> = Vec::new();
     for word in words {
@@ -171,12 +171,12 @@ fn one(session: &mut Session<'_>, app: &AppSummary, value: &Value) -> Result<()>
     }
     session.card(&card)?;
     if let Some(next) = next(app) {
-        session.note(&format!("`{next}` says why, and what to do"));
+        session.note(&format!("run `{next}` for the cause and a fix"));
     }
     Ok(())
 }
 
-/// The images that an app's instances run, followed by the desired one if none runs that.
+/// Lists the images that an app's instances run, followed by the desired one if none runs it.
 pub(crate) fn images(app: &AppSummary) -> String {
     let (desired, running) = (app.image.as_deref().unwrap_or("-"), &app.running_images);
     match &running[..] {
@@ -192,8 +192,8 @@ pub(crate) fn outdated(app: &AppSummary) -> Option<String> {
     (n > 0 && app.deployment.is_none()).then(|| format!("{} on an old version", text::count(n, "instance")))
 }
 
-/// Whether the desired version cannot start because a job, such as its release command, has not succeeded. The status's
-/// reason names the job.
+/// Returns whether the desired version cannot start because a job, such as its release command, has not succeeded. The
+/// status reason names the job.
 pub(crate) fn is_blocked(app: &AppSummary) -> bool {
     match app.how.status.as_str() {
         "running" | "idle" => app.how.reason.is_some(),
@@ -202,7 +202,7 @@ pub(crate) fn is_blocked(app: &AppSummary) -> bool {
     }
 }
 
-/// An app's status in a list, with a mention of instances that were left on an old version.
+/// Formats an app's status for a list, noting instances that were left on an old version.
 pub(crate) fn list_cell(app: &AppSummary) -> Cell {
     match outdated(app) {
         _ if is_blocked(app) => Cell::toned(said(&app.how), Tone::Bad),
@@ -211,31 +211,31 @@ pub(crate) fn list_cell(app: &AppSummary) -> Cell {
     }
 }
 
-/// What says more of an app that is not as it should be.
+/// Returns the command that explains an app's problem, if it has one.
 pub(crate) fn next(app: &AppSummary) -> Option<String> {
     Trouble::of_app(app).map(|it| it.next())
 }
 
-/// How apps and pods are, by id, of all in a group.
+/// Fetches the statuses of a group's apps and pods, by ID.
 pub(crate) async fn in_group(session: &Session<'_>, group: &str) -> Result<BTreeMap<String, AppStatus>> {
     let request = Request::get("/v3/apps").with("group", text::app_id(group));
     let (list, _) = session.ask::<AppSummaryList>(request).await?;
     Ok(list.apps.into_iter().map(|it| (it.id, it.how)).collect())
 }
 
-/// An app or a pod in short, and as it was printed.
+/// Fetches the summary of an app or pod, both parsed and as raw JSON.
 pub(crate) async fn summary(session: &Session<'_>, id: &str) -> Result<(AppSummary, Value)> {
     session.ask::<AppSummary>(Request::get(format!("/v3/apps{}", text::app_id(id)))).await
 }
 
-/// `/demo/web  degraded: 2 of 3  3/3 running, 2 healthy`, and no field yet.
+/// Returns a card with only the title: `/demo/web  degraded: 2 of 3  3/3 running, 2 healthy`.
 pub(crate) fn card(app: &AppSummary) -> Card {
     let there = &app.instances;
     let healthy = if there.checked { format!(", {} healthy", there.healthy) } else { String::new() };
     Card::new(&app.id, vec![cell(&app.how), format!("{}/{} running{healthy}", there.running, there.wanted).into()])
 }
 
-/// `14, next try in 12 s`; none where there is nothing to say.
+/// Formats the restart count and backoff, if any: `14, next try in 12 s`.
 pub(crate) fn restarts(session: &Session<'_>, how: &AppStatus) -> Option<String> {
     let next = how.next_retry_at.as_deref().and_then(wire::time::parse);
     let next = next.map(|it| format!("next try in {} s", it.0.saturating_sub(session.now_ms()).div_ceil(1000)));
@@ -244,7 +244,7 @@ pub(crate) fn restarts(session: &Session<'_>, how: &AppStatus) -> Option<String>
     (!parts.is_empty()).then(|| parts.join(", "))
 }
 
-/// `waiting: memory`
+/// Formats a status with its reason: `waiting: memory`.
 pub(crate) fn said(how: &AppStatus) -> String {
     match &how.reason {
         Some(reason) => format!("{}: {reason}", how.status),
@@ -252,7 +252,7 @@ pub(crate) fn said(how: &AppStatus) -> String {
     }
 }
 
-/// How a status looks, of an app or of a node.
+/// Returns the color of an app or node status.
 pub(crate) fn tone(status: &str) -> Tone {
     match status {
         "running" | "ready" => Tone::Good,
@@ -262,12 +262,12 @@ pub(crate) fn tone(status: &str) -> Tone {
     }
 }
 
-/// A cell that says how an app is.
+/// Formats an app's status as a cell.
 pub(crate) fn cell(how: &AppStatus) -> Cell {
     Cell::toned(said(how), tone(&how.status))
 }
 
-/// The same of one among others; one that came since nobody knows yet.
+/// Looks up an app's status cell. An app that was created after the lookup gets `-`.
 pub(crate) fn cell_of(all: &BTreeMap<String, AppStatus>, id: &str) -> Cell {
     all.get(id).map_or_else(|| "-".into(), cell)
 }

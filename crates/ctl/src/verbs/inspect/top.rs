@@ -12,58 +12,56 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use wire::v3::{InstanceUsage, NodeList, Usage, Used};
 
-/// So many rows stand on the smallest terminals, with what is above and below them.
+/// Fits a standard terminal, together with the header and footer.
 const ROWS_ON_TERMINAL: usize = 20;
 
-/// Longer lines would wrap on the same terminals, and what wraps cannot be drawn over.
+/// Longer lines would wrap on a standard terminal, which breaks redrawing.
 const WIDTH: usize = 79;
 
 const MIB: f64 = 1024.0 * 1024.0;
 
-/// Show what uses most: apps, the instances of one, or nodes.
+/// Show resource usage by app, instance or node.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Top {
-    /// The instances of this app, pod or group; without it, apps
+    /// Show the instances of this app, pod or group instead of all apps
     #[arg(value_parser = text::id)]
     pub(crate) id: Option<String>,
-    /// Instances of all apps, each by itself
+    /// Show the instances of all apps
     #[arg(short, long, conflicts_with = "id")]
     instances: bool,
-    /// Nodes: what their instances use of what they have
+    /// Show each node's usage and capacity
     #[arg(long, conflicts_with_all = ["id", "instances"])]
     nodes: bool,
-    /// By what the rows are ordered
+    /// The column to sort by
     #[arg(short, long, value_enum, default_value_t, value_name = "BY")]
     sort: By,
-    /// No more than so many rows; 20 on a terminal, otherwise all
+    /// The maximum number of rows [default: 20 on a terminal, otherwise all]
     #[arg(short = 'n', long, value_name = "N")]
     limit: Option<usize>,
-    /// Print once, also on a terminal
+    /// Print once, even on a terminal
     #[arg(long)]
     once: bool,
 }
 
-/// By what rows are ordered.
+/// The sort order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum By {
-    /// Processor time
+    /// CPU usage
     #[default]
     Cpu,
-    /// Memory
+    /// Memory usage
     Mem,
-    /// Network, both ways
+    /// Network traffic, in and out
     Net,
-    /// Names
+    /// Name
     Name,
 }
 
-const AFTER_HELP: &str = "\
-On a terminal it shows the newest measurements until Ctrl-C, elsewhere it prints once. CPUS and MEM are what is used of \
-what is asked for; an instance may use more cores than it asks for where others leave them. WAITS is the part of the time \
-in which something was ready to run and had no core. Measurements are made every five seconds.";
+const AFTER_HELP: &str = "On a terminal, the display refreshes until Ctrl-C. Otherwise it prints once. CPUS and MEM show usage and \
+         the requested amount; an instance can use more CPU than it requested if there is spare capacity. WAITS is \
+         the share of time spent waiting for a CPU. Usage is sampled every five seconds.";
 
-/// What stands in one row.
 #[derive(Clone, Debug, Default)]
 struct Row {
     name: String,
@@ -72,7 +70,7 @@ struct Row {
     cpus: f64,
     cpus_of: f64,
     memory_bytes: f64,
-    /// None where it is as much as there is.
+    /// The memory limit, if any.
     memory_of: Option<f64>,
     received: f64,
     sent: f64,
@@ -94,7 +92,7 @@ impl Top {
             {
                 logs::exists(session, id).await?;
             }
-            session.table(&table, "nothing runs, or nothing was measured yet")?;
+            session.table(&table, "no running instances, or no measurements yet")?;
             tell_notices(session, &stats);
             return Ok(());
         }
@@ -103,7 +101,7 @@ impl Top {
             let (stats, _) = session.ask::<Usage>(Request::get("/v3/stats")).await?;
             let lines = self.table(session, &stats).await?.render(true, false);
             let notices = stats.notices.iter().map(|it| text::line(&it.message).into_owned());
-            let clock = format!("{}  Ctrl-C ends", text::clock(session.now_ms()));
+            let clock = format!("{}  Ctrl-C to quit", text::clock(session.now_ms()));
             let all: Vec<String> = lines.lines().map(str::to_owned).chain(notices.take(1)).chain([clock]).collect();
             let up = if n_drawn > 0 { format!("\x1b[{n_drawn}A\r") } else { String::new() };
             let lines: Vec<String> = all.iter().map(|it| format!("\x1b[2K{}\n", text::cut(it, WIDTH))).collect();
@@ -143,7 +141,7 @@ impl Top {
         Ok(self.print(&rows))
     }
 
-    /// Of an app that is named only the end of an instance's id says something.
+    /// Omits the app from the name if the user specified it.
     fn name(&self, session: &Session<'_>, it: &InstanceUsage) -> String {
         let short = text::short_id(&it.instance);
         match (session.is_wide(), self.id.is_some()) {
@@ -203,7 +201,7 @@ fn row(it: &InstanceUsage, used: &Used, name: String) -> Row {
     }
 }
 
-/// What the instances of one name use together; of the time of waiting it is the longest.
+/// Sums usage by name. For CPU wait, takes the maximum.
 fn folded<'a>(
     measured: impl Iterator<Item = (&'a InstanceUsage, &'a Used)>,
     name: impl Fn(&InstanceUsage) -> String,
@@ -227,7 +225,7 @@ fn folded<'a>(
     rows.into_values().collect()
 }
 
-/// What nodes have, and what of it their instances use.
+/// Returns each node's usage and capacity.
 async fn nodes<'a>(
     session: &Session<'_>,
     measured: impl Iterator<Item = (&'a InstanceUsage, &'a Used)>,
@@ -243,7 +241,7 @@ async fn nodes<'a>(
     Ok(rows.collect())
 }
 
-/// Bytes in the largest unit that leaves a number before the point: `0B`, `12K`, `1.5G`.
+/// Formats bytes: `0B`, `12K`, `1.5G`.
 fn size(bytes: f64) -> String {
     let mut rest = bytes;
     for unit in ["B", "K", "M"] {
@@ -260,7 +258,7 @@ mod tests {
     use super::size;
 
     #[test]
-    fn sizes_are_short() {
+    fn formats_sizes() {
         assert_eq!([0.0, 1023.0, 1536.0, 5e6, 6.5e9].map(size), ["0B", "1023B", "2K", "5M", "6.1G"]);
     }
 }

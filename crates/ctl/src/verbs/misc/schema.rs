@@ -5,14 +5,13 @@ use crate::error::Result;
 use crate::manifest::appfile;
 use clap::Args;
 
-/// Print the JSON Schema of app files, by which editors complete and check them.
+/// Print the JSON Schema of app files, for completion and validation in editors.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Schema {}
 
-const AFTER_HELP: &str = "\
-Keep it beside the file, and name it in the file's first line: `ekiden schema > ekiden.schema.json` and \
-`# yaml-language-server: $schema=ekiden.schema.json`.";
+const AFTER_HELP: &str = "Save it next to the app file with `ekiden schema > ekiden.schema.json`, and start the app file with the \
+         line `# yaml-language-server: $schema=ekiden.schema.json`.";
 
 impl Schema {
     pub(crate) fn run(session: &mut Session<'_>) -> Result<()> {

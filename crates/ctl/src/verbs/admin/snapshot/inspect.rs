@@ -6,10 +6,11 @@ use crate::output::table::Card;
 use clap::Args;
 use control::snapshot;
 
-/// Say of which cluster a snapshot is, and how much is in it. One that was cut or changed is refused. `-o json` has its apps.
+/// Verify a snapshot and show its cluster and object counts. Rejects truncated or modified files. `-o json` also lists
+/// its apps.
 #[derive(Clone, Debug, Args)]
 pub struct Inspect {
-    /// What `ekiden snapshot save` or a member has written; `-` is stdin
+    /// A snapshot from `ekiden snapshot save` or a scheduled backup; `-` reads stdin
     #[arg(value_name = "FILE")]
     file: String,
 }
@@ -20,19 +21,19 @@ impl Inspect {
         let bytes = if file == "-" { session.stdin() } else { std::fs::read(session.path(file)) };
         let bytes = bytes.map_err(|err| Error::new(Kind::NotFound, format!("cannot read {file}: {err}")))?;
         let saved = snapshot::read(&bytes);
-        let saved = saved.map_err(|err| Error::new(Kind::Invalid, format!("{file} cannot be used: {err}")))?;
+        let saved = saved.map_err(|err| Error::new(Kind::Invalid, format!("{file} is not a usable snapshot: {err}")))?;
         let content = saved.content();
         if session.is_json() {
             return session.json(&content);
         }
         let mut card = Card::new(&content.head.cluster, Vec::new());
-        card.field("made", &content.head.time);
+        card.field("created", &content.head.time);
         card.field("entry", content.head.index.to_string());
-        card.field("version", format!("{}, formats of level {}", content.head.version, content.head.level));
+        card.field("version", format!("{}, format version {}", content.head.version, content.head.level));
         card.field("apps", content.apps.len().to_string());
         card.field("instances", content.n_instances.to_string());
         card.field("nodes", content.n_nodes.to_string());
-        card.field("secrets", format!("{}, sealed", content.n_secrets));
+        card.field("secrets", format!("{}, encrypted", content.n_secrets));
         card.field("tokens", content.n_tokens.to_string());
         session.card(&card)
     }

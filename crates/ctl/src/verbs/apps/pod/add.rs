@@ -8,10 +8,10 @@ use crate::verbs::change::{self, Wait};
 use clap::Args;
 use wire::v2::Pod;
 
-/// Create a pod from a file; there must not be one of its id.
+/// Create a pod from a file. Fails if the pod already exists.
 #[derive(Clone, Debug, Args)]
 pub struct Add {
-    /// One pod in Marathon's words, in YAML or JSON; `-` is stdin
+    /// A Marathon pod definition, in YAML or JSON; `-` reads stdin
     #[arg(default_value = "-")]
     file: String,
     #[command(flatten)]

@@ -8,16 +8,16 @@ use clap::Args;
 use serde_json::json;
 use wire::v2::PodInstance;
 
-/// Kill instances of a pod; others take their places.
+/// Kill a pod's instances so that they are replaced.
 #[derive(Clone, Debug, Args)]
 pub struct Kill {
     /// The pod, such as /demo/web
     #[arg(value_parser = text::id)]
     id: String,
-    /// Instance ids, or ends of them as `ekiden pod show` prints; without any, all are killed
+    /// Instance IDs or ID suffixes, as shown by `ekiden pod show` [default: all]
     #[arg(value_name = "INSTANCE", value_parser = text::id)]
     instances: Vec<String>,
-    /// Also destroy the volumes of those that keep data on their node
+    /// Also destroy the instances' persistent volumes
     #[arg(long)]
     wipe: bool,
 }
@@ -48,15 +48,15 @@ impl Kill {
     }
 }
 
-/// The one instance of this id, or with this end of it.
+/// Finds the single instance whose ID ends with `typed`.
 fn find<'a>(all: &[&'a str], typed: &str, pod: &str) -> Result<&'a str> {
     let found: Vec<&str> = all.iter().filter(|it| it.ends_with(typed)).copied().collect();
     match found[..] {
         [one] => Ok(one),
         [] => {
             let err = Error::new(Kind::NotFound, format!("{pod} has no instance `{typed}`"));
-            Err(err.hint(format!("`ekiden pod show {pod}` shows what there is")))
+            Err(err.hint(format!("list its instances with `ekiden pod show {pod}`")))
         }
-        _ => Err(Error::new(Kind::Usage, format!("`{typed}` may be {} instances", found.len()))),
+        _ => Err(Error::new(Kind::Usage, format!("`{typed}` is ambiguous: it matches {} instances", found.len()))),
     }
 }

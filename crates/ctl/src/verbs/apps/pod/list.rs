@@ -13,7 +13,7 @@ use wire::v3::AppStatus;
 /// List pods.
 #[derive(Clone, Debug, Args)]
 pub struct List {
-    /// Only pods whose id contains this
+    /// List only pods whose ID contains this text
     id: Option<String>,
 }
 
@@ -22,7 +22,7 @@ impl List {
         let (list, value) = session.ask::<Vec<PodStatus>>(Request::get("/v2/pods::status")).await?;
         let wanted = |it: &PodStatus| self.id.as_ref().is_none_or(|id| it.id.contains(id.as_str()));
         let how = status::in_group(session, "/").await?;
-        let nothing = "There are no pods. `ekiden pod add FILE` makes one.";
+        let nothing = "No pods. Create one with `ekiden pod add FILE`.";
         session.list(
             (&list, &value),
             wanted,

@@ -13,7 +13,7 @@ pub struct Remove {
     /// The pod, such as /demo/web
     #[arg(value_parser = text::id)]
     id: String,
-    /// Take over from a deployment under way
+    /// Override a running deployment
     #[arg(long)]
     force: bool,
     #[command(flatten)]

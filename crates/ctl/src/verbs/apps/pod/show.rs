@@ -10,7 +10,7 @@ use clap::Args;
 use wire::v2::{PodCommand, PodContainer, PodStatus};
 use wire::v3::AppSummary;
 
-/// Show one pod and its instances.
+/// Show a pod and its instances.
 #[derive(Clone, Debug, Args)]
 pub struct Show {
     /// The pod, such as /demo/web
@@ -72,16 +72,16 @@ fn card(session: &Session<'_>, pod: &PodStatus, summary: &AppSummary) -> Card {
         field("restarts", restarts);
     }
     for it in &pod.termination_history {
-        let message = it.message.as_deref().unwrap_or("for no known reason");
-        field("ended", format!("{} ago: {message}", text::age(now_ms, &it.terminated_at)));
+        let message = it.message.as_deref().unwrap_or("reason unknown");
+        field("exited", format!("{} ago: {message}", text::age(now_ms, &it.terminated_at)));
     }
     if let Some(next) = status::next(summary) {
-        field("why", format!("`{next}` says it, and what to do"));
+        field("why", format!("run `{next}` for the cause and a fix"));
     }
     card
 }
 
-/// `web  nginx:1.25  0.1 cpus, 32M  http:80`
+/// Formats a container: `web  nginx:1.25  0.1 cpus, 32M  http:80`.
 fn container(it: &PodContainer) -> String {
     let what = match (&it.image, &it.exec) {
         (Some(image), _) => image.id.clone(),

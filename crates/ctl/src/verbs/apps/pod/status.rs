@@ -8,7 +8,7 @@ use crate::verbs::apps::task;
 use clap::Args;
 use wire::v2::ContainerStatus;
 
-/// Show how each container of a pod is.
+/// Show the status of each container in a pod.
 #[derive(Clone, Debug, Args)]
 pub struct Status {
     /// The pod, such as /demo/web
@@ -38,7 +38,7 @@ impl Status {
                 ]);
             }
         }
-        session.table(&table, "It has no instances; `ekiden queue` says what it waits for, if it does.")
+        session.table(&table, "The pod has no instances. If it is waiting to launch, `ekiden queue` shows why.")
     }
 }
 

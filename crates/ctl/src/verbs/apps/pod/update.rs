@@ -9,18 +9,18 @@ use crate::verbs::change::{self, UNCHANGED, Wait};
 use clap::Args;
 use wire::v2::Pod;
 
-/// Change a pod from a file, which is the whole truth about it: what is not there takes its default.
+/// Replace a pod's definition from a file. Omitted fields revert to their defaults.
 #[derive(Clone, Debug, Args)]
 pub struct Update {
     /// The pod, such as /demo/web
     #[arg(value_parser = text::id)]
     id: String,
-    /// The whole pod in Marathon's words, in YAML or JSON; `-`, the default, is stdin
+    /// The complete Marathon pod definition, in YAML or JSON [default: stdin]
     #[arg(short, long)]
     file: Option<String>,
     #[command(flatten)]
     care: Care,
-    /// Take over from a deployment under way
+    /// Override a running deployment
     #[arg(long)]
     force: bool,
     #[command(flatten)]

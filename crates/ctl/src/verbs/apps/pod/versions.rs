@@ -15,7 +15,7 @@ pub struct Versions {
     /// The pod, such as /demo/web
     #[arg(value_parser = text::id)]
     id: String,
-    /// At most so many
+    /// The maximum number of versions to list
     #[arg(long, alias = "max-count", default_value_t = 10, value_name = "N")]
     limit: usize,
 }

@@ -8,7 +8,7 @@ use crate::output::table::Cell;
 use clap::Args;
 use wire::v3;
 
-/// List run policies: what apps of a group may ask for, and how much of their quotas is taken.
+/// List run policies and their quota usage.
 #[derive(Clone, Debug, Args)]
 pub struct List {}
 
@@ -17,7 +17,8 @@ impl List {
         let (list, value) = session.ask::<v3::RunPolicyList>(Request::get("/v3/policies")).await?;
         let rows = (&["GROUP", "RULES"][..], row);
         let nothing =
-            "There are no run policies: apps may ask for all that nodes allow. `ekiden policy set GROUP` makes one.";
+            "No run policies, so apps can use anything that the nodes allow. Create one with `ekiden policy set \
+             GROUP`.";
         session.list((&list.policies, &value["policies"]), |_| true, rows, nothing)
     }
 }

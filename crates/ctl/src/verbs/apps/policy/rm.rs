@@ -8,10 +8,10 @@ use crate::text;
 use crate::verbs::change;
 use clap::Args;
 
-/// Remove the run policy of a group.
+/// Remove a group's run policy.
 #[derive(Clone, Debug, Args)]
 pub struct Rm {
-    /// Which group
+    /// The group
     #[arg(value_parser = text::id)]
     id: String,
 }
@@ -19,9 +19,9 @@ pub struct Rm {
 impl Rm {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let id = text::app_id(&self.id);
-        session.confirm(&format!("Remove the run policy of {id}? Its apps may then ask for more."))?;
+        session.confirm(&format!("Remove the run policy of {id}? Its restrictions and quotas will no longer apply."))?;
         session.tell_empty(Request::delete(path(&self.id))).await?;
-        session.note(&format!("{id}  has no run policy any more"));
+        session.note(&format!("{id}  run policy removed"));
         change::done(session, "removed")
     }
 }

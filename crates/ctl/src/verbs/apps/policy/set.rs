@@ -10,52 +10,51 @@ use clap::Args;
 use wire::v2::Number;
 use wire::v3;
 
-/// Say what the apps of a group may ask for, and how much they may take together. It takes the place of the one that there
-/// is; what is not said is allowed.
+/// Set the restrictions and quotas for a group's apps. Replaces the existing policy, and allows anything that you do
+/// not restrict.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Set {
-    /// Which group, with all groups in it, such as pay, or / for all apps
+    /// The group, including its subgroups, such as pay, or / for all apps
     #[arg(value_parser = text::id)]
     id: String,
-    /// Images may come from this registry; may be repeated
+    /// Allow images from this registry; repeatable
     #[arg(long = "registry", value_name = "HOST")]
     registries: Option<Vec<String>>,
-    /// Each image must be known by its digest
+    /// Require a known digest for every image
     #[arg(long)]
     digests: bool,
-    /// Containers may be on this network: host, bridge, or one of Docker's; may be repeated
+    /// Allow this network: host, bridge or a Docker network's name; repeatable
     #[arg(long = "network", value_name = "NAME")]
     networks: Option<Vec<String>>,
-    /// Apps may have this option of Docker's, such as cap-add=NET_ADMIN; may be repeated, and `none` allows none
+    /// Allow this Docker parameter, such as cap-add=NET_ADMIN; repeatable, and `none` allows none
     #[arg(long = "parameter", value_name = "OPTION")]
     parameters: Option<Vec<String>>,
-    /// No container may run as root
+    /// Forbid containers that run as root
     #[arg(long)]
     no_root: bool,
-    /// Volumes may lie below this directory of a node; may be repeated, and `none` allows none
+    /// Allow host volumes under this directory; repeatable, and `none` allows none
     #[arg(long = "host-volume", value_name = "DIR")]
     host_volumes: Option<Vec<String>>,
-    /// So many instances together
+    /// The maximum total number of instances
     #[arg(long, value_name = "N")]
     instances: Option<u64>,
-    /// So many cores together
+    /// The maximum total number of CPUs
     #[arg(long, value_name = "N")]
     cpus: Option<f64>,
-    /// So much memory together, MiB
+    /// The maximum total memory, in MiB
     #[arg(long, value_name = "MIB")]
     mem: Option<f64>,
-    /// So much disk together, MiB
+    /// The maximum total disk space, in MiB
     #[arg(long, value_name = "MIB")]
     disk: Option<f64>,
-    /// So many environments, such as previews, for each person
+    /// The maximum number of environments, such as previews, per user
     #[arg(long, value_name = "N")]
     environments_each: Option<u64>,
 }
 
-const AFTER_HELP: &str = "\
-What runs goes on running. An app that is changed must keep to the policy from then on, and one whose containers stay as \
-they are can always be scaled, as far as the quota goes.";
+const AFTER_HELP: &str = "Running apps are not affected. An app must comply with the policy the next time it is changed. Scaling that \
+         leaves its containers unchanged is always allowed, within the quota.";
 
 impl Set {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -80,7 +79,7 @@ impl Set {
         };
         let request = Request::put(path(&self.id), serde_json::json!(policy).to_string());
         let (policy, _) = session.ask::<v3::RunPolicy>(request).await?;
-        session.note(&format!("{}  has a run policy", policy.path));
+        session.note(&format!("{}  run policy set", policy.path));
         change::done(session, "set")
     }
 }

@@ -8,10 +8,10 @@ use crate::text;
 use clap::Args;
 use wire::v3;
 
-/// Show the run policy of a group. Those of the groups around it hold for its apps as well.
+/// Show a group's run policy. The policies of its parent groups also apply to its apps.
 #[derive(Clone, Debug, Args)]
 pub struct Show {
-    /// Which group, such as pay, or / for all apps
+    /// The group, such as pay, or / for all apps
     #[arg(value_parser = text::id)]
     id: String,
 }
@@ -19,11 +19,11 @@ pub struct Show {
 impl Show {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let (policy, value) = if text::app_id(&self.id) == "/" {
-            // That path is the list of all.
+            // The root's path is the list endpoint.
             let (list, value) = session.ask::<v3::RunPolicyList>(Request::get("/v3/policies")).await?;
             let at = list.policies.iter().position(|it| it.path == "/");
             let at = at.ok_or_else(|| {
-                Error::new(Kind::NotFound, "there is no run policy of /").hint("`ekiden policy set /` makes one")
+                Error::new(Kind::NotFound, "/ has no run policy").hint("create one with `ekiden policy set /`")
             })?;
             (list.policies[at].clone(), value["policies"][at].clone())
         } else {

@@ -11,9 +11,9 @@ use base64::engine::general_purpose::STANDARD;
 use std::collections::BTreeMap;
 use wire::v3::{JobRun, LogLines, LogNotice, LoggedLine};
 
-/// How many polls without new output to wait for the end of a finished run's output: 30 seconds.
+/// How many idle polls to wait for the rest of a finished run's output: 30 seconds.
 const END_POLLS: u32 = 300;
-/// How many polls to wait for a finished run of which nothing has arrived. An older agent sends nothing for a silent run.
+/// How many polls to wait if a finished run has sent nothing. Older agents send nothing for a run without output.
 const START_POLLS: u32 = 30;
 
 /// The output of one deployment's run.
@@ -26,7 +26,7 @@ pub(super) struct Output {
 /// What has arrived so far.
 #[derive(Debug, Default)]
 struct Received {
-    /// The attempts, by task id.
+    /// The attempts, by task ID.
     tasks: BTreeMap<String, Task>,
     notices: Vec<LogNotice>,
     n_chunks: u64,
@@ -53,7 +53,7 @@ impl Output {
         Self { request, stream: Stream::new(false, None), received: Received::default() }
     }
 
-    /// Whether a container of the run may be writing output.
+    /// Returns whether a container of the run may be writing output.
     pub(super) fn is_active(&self) -> bool {
         self.received.tasks.values().any(|it| *it != Task::Closed)
     }
@@ -133,7 +133,7 @@ impl Received {
         self.last_task.as_ref().is_some_and(|it| !self.tasks.contains_key(it))
     }
 
-    /// How many polls without new output it takes to conclude that nothing more will arrive.
+    /// Returns the number of idle polls after which no more output is expected.
     fn polls_to_wait(&self) -> u32 {
         match (self.has(Task::Open), self.lacks_last_task()) {
             (true, _) => END_POLLS,
@@ -142,7 +142,7 @@ impl Received {
         }
     }
 
-    /// Why the output is incomplete or altered.
+    /// Returns why the output is incomplete or altered, if it is.
     fn problem(&self) -> Option<String> {
         let is_ours = |id: &String| self.tasks.keys().chain(&self.last_task).any(|it| it.ends_with(id.as_str()));
         if let Some(notice) = self.notices.iter().find(|it| it.instance.as_ref().is_some_and(is_ours)) {
@@ -160,7 +160,7 @@ impl Received {
         unreachable.filter(|_| self.has(Task::Lines) || self.lacks_last_task()).map(|it| it.message.clone())
     }
 
-    /// Why the output could not be verified.
+    /// Returns why the output could not be verified, if so.
     fn warning(&self) -> Option<&'static str> {
         if self.has(Task::Lines) {
             return Some("the node has no exact copy of the output, so its log lines were printed instead");

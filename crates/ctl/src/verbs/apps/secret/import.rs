@@ -103,11 +103,11 @@ impl Import {
         let err =
             Error::new(Kind::NotFound, format!("no value was found for {}", text::count(missing.len(), "secret")));
         let err = missing.iter().fold(err, |err, it| err.detail(format!("ekiden secret set {}", text::shell_word(it))));
-        Err(err.hint("set them with these commands, or pass the options and variables that `ekiden init --from` had"))
+        Err(err.hint("set them with these commands, or pass the same options and variables as to `ekiden init --from`"))
     }
 }
 
-/// The paths of the secrets that the app file in the current directory refers to, if there is one.
+/// Returns the paths of the secrets that the local app file refers to.
 fn referenced_secrets(session: &Session<'_>) -> BTreeSet<String> {
     let Ok(text) = file::own(session).and_then(|it| file::read_file(session, &it)) else { return BTreeSet::new() };
     let (apps, _) = appfile::read(&text, &Wish::default());
@@ -115,8 +115,8 @@ fn referenced_secrets(session: &Session<'_>) -> BTreeSet<String> {
     secrets.filter_map(|it| it.node.get("source")?.as_written()).map(text::app_id).collect()
 }
 
-/// The group to put the secrets in: the project's own, unless the app file expects all of them in one other group. That
-/// happens when the project was renamed or is checked out under another directory name.
+/// Returns the group for the secrets: the project's own, unless the app file expects all of them in one other group.
+/// That happens when the project was renamed or is checked out under another directory name.
 fn group_of<'a>(secrets: &[Secret], own: &'a str, referenced: &'a BTreeSet<String>) -> &'a str {
     let has_all = |group: &&str| secrets.iter().all(|it| referenced.contains(&format!("{group}/{}", it.name)));
     let groups: BTreeSet<&str> = referenced.iter().filter_map(|it| Some(it.rsplit_once('/')?.0)).collect();
@@ -126,7 +126,7 @@ fn group_of<'a>(secrets: &[Secret], own: &'a str, referenced: &'a BTreeSet<Strin
     }
 }
 
-/// The value of a secret, or why there is none.
+/// Returns a secret's value, or why it has none.
 fn value_of(source: &SecretSource) -> Result<Vec<u8>, String> {
     let value = match source {
         SecretSource::Text(text) => text.clone().into_bytes(),
@@ -143,7 +143,7 @@ fn value_of(source: &SecretSource) -> Result<Vec<u8>, String> {
     }
 }
 
-/// Fails if the project should have a value that it lacks, unless the user has already set that secret.
+/// Fails if a required value is missing, unless the user has already set that secret.
 fn check_values(plan: &[Planned<'_>], existing: &BTreeSet<&str>) -> Result<()> {
     let is_needed =
         |it: &&Planned<'_>| !matches!(it.secret.source, SecretSource::External(_)) && !existing.contains(&*it.path);

@@ -8,7 +8,7 @@ use crate::text;
 use clap::Args;
 use wire::v3;
 
-/// List secrets: when each was set last, by whom, and which apps have it.
+/// List secrets with their last update and the apps that use them. Values are never shown.
 #[derive(Clone, Debug, Args)]
 pub struct List {}
 
@@ -16,14 +16,14 @@ impl List {
     pub(crate) async fn run(session: &mut Session<'_>) -> Result<()> {
         let (list, value) = session.ask::<v3::SecretList>(Request::get("/v3/secrets")).await?;
         let rows = (&["SECRET", "AGE", "BY", "APPS"][..], row);
-        let nothing = "There are no secrets. `ekiden secret set PATH` makes one.";
+        let nothing = "No secrets. Create one with `ekiden secret set PATH`.";
         session.list((&list.secrets, &value["secrets"]), |_| true, rows, nothing)
     }
 }
 
 fn row(session: &Session<'_>, secret: &v3::Secret) -> Vec<Cell> {
     let app = |it: &v3::SecretUser| match &it.outdated {
-        Some(_) => format!("{} (an earlier value)", it.app),
+        Some(_) => format!("{} (outdated value)", it.app),
         None => it.app.clone(),
     };
     let apps = text::list(secret.users.iter().map(app));

@@ -8,10 +8,10 @@ use crate::text;
 use crate::verbs::change;
 use clap::Args;
 
-/// Remove a secret with all its values. One that an app has stays.
+/// Remove a secret and all its versions. Fails if an app uses it.
 #[derive(Clone, Debug, Args)]
 pub struct Rm {
-    /// Which secret, such as pay/db-password
+    /// The secret, such as pay/db-password
     #[arg(value_parser = text::id)]
     id: String,
 }
@@ -19,7 +19,7 @@ pub struct Rm {
 impl Rm {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let id = text::app_id(&self.id);
-        session.confirm(&format!("Remove the secret {id} with all its values?"))?;
+        session.confirm(&format!("Remove the secret {id} and all its versions?"))?;
         session.tell_empty(Request::delete(path(&self.id))).await?;
         session.note(&format!("{id}  removed"));
         change::done(session, "removed")

@@ -15,30 +15,28 @@ use std::fs::File;
 use wire::v2::DeploymentResult;
 use wire::v3;
 
-/// Give a secret a value, or another one: from stdin, or from a file; never from what is typed behind the verb, which others
-/// on the machine can read.
+/// Set a secret's value from stdin or a file. The value is never an argument, which other users on the host could see.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Set {
-    /// Its path: pay/db-password is for the apps in the group pay, and in groups in it
+    /// The secret's path; pay/db-password is available to apps in the group pay and its subgroups
     #[arg(value_parser = text::id)]
     id: String,
-    /// A file with the value, as it is
+    /// Read the value from this file, unmodified
     #[arg(long, value_name = "FILE")]
     file: Option<String>,
-    /// Give it at once to the apps that have the secret, by new instances
+    /// Restart the apps that use the secret, so that they get the new value now
     #[arg(long)]
     restart: bool,
-    /// Take over from deployments of theirs that are under way
+    /// With --restart, override running deployments
     #[arg(long, requires = "restart")]
     force: bool,
     #[command(flatten)]
     wait: Wait,
 }
 
-const AFTER_HELP: &str = "\
-Of stdin one line break (LF or CR LF) at the end is no part of the value: `echo` and people write one. Apps have the value that there was \
-when they were deployed or restarted last, all instances alike.";
+const AFTER_HELP: &str = "One trailing line break (LF or CR LF) is removed from stdin. All instances of an app use the value that was \
+         current when the app was last deployed or restarted.";
 
 impl Set {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -59,7 +57,7 @@ impl Set {
             secret.users.iter().filter(|it| it.outdated.is_some()).map(|it| it.app.clone()).collect();
         if !behind.is_empty() {
             let apps = text::list(behind);
-            session.note(&format!("until it is deployed or restarted, the value from before is had by {apps}"));
+            session.note(&format!("these apps keep the previous value until they are deployed or restarted: {apps}"));
         }
         change::done(session, "set")
     }
@@ -70,15 +68,15 @@ impl Set {
             return read.map_err(|err| file::unreadable(file, &err));
         }
         if session.has_person() {
-            session.note("Type the value, then Enter and Ctrl-D:");
+            session.note("Type the value, then press Enter and Ctrl-D:");
         }
         let mut value = input::read(session.take_stdin()).map_err(|err| file::unreadable("stdin", &err))?;
         if value.pop_if(|it| *it == b'\n').is_some() {
             value.pop_if(|it| *it == b'\r');
         }
         if value.is_empty() {
-            let err = Error::new(Kind::Invalid, "there is no value on stdin");
-            return Err(err.hint("pipe it in, or name a --file"));
+            let err = Error::new(Kind::Invalid, "no value on stdin");
+            return Err(err.hint("pipe the value to stdin, or use --file"));
         }
         Ok(value)
     }

@@ -9,10 +9,10 @@ use crate::text;
 use clap::Args;
 use wire::v3;
 
-/// List the values of a secret that are kept, newest first: when each was set, and by whom.
+/// List a secret's retained versions, newest first, with who set each and when.
 #[derive(Clone, Debug, Args)]
 pub struct Versions {
-    /// Which secret, such as pay/db-password
+    /// The secret, such as pay/db-password
     #[arg(value_parser = text::id)]
     id: String,
 }
@@ -22,7 +22,7 @@ impl Versions {
         let (secret, value) = session.ask::<v3::Secret>(Request::get(path(&self.id))).await?;
         let versions = secret.versions.unwrap_or_default();
         let rows = (&["VERSION", "AGE", "BY"][..], row);
-        session.list((&versions, &value["versions"]), |_| true, rows, "There are no versions.")
+        session.list((&versions, &value["versions"]), |_| true, rows, "No versions.")
     }
 }
 

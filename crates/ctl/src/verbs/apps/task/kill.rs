@@ -9,19 +9,19 @@ use crate::verbs::change::{self, Accepted, Wait};
 use clap::Args;
 use wire::v2::{DeploymentResult, TaskList};
 
-/// Kill tasks; others take their places.
+/// Kill tasks so that they are replaced.
 #[derive(Clone, Debug, Args)]
 pub struct Kill {
-    /// Task ids, or ends of them as `ekiden task list` prints
+    /// Task IDs or ID suffixes, as shown by `ekiden task list`
     #[arg(required = true, value_name = "TASK", value_parser = text::id)]
     ids: Vec<String>,
-    /// Lower the number of instances by as many
+    /// Scale down instead of replacing the killed tasks
     #[arg(long)]
     scale: bool,
-    /// With --scale: take over from a deployment under way
+    /// With --scale, override a running deployment
     #[arg(long, requires = "scale")]
     force: bool,
-    /// Also destroy the volumes of those that keep data on their node
+    /// Also destroy the tasks' persistent volumes
     #[arg(long, conflicts_with = "scale")]
     wipe: bool,
     #[command(flatten)]
@@ -41,7 +41,7 @@ impl Kill {
                     apps.push(task.app_id.clone());
                 }
                 [] => return Err(super::unknown(typed)),
-                _ => return Err(Error::new(Kind::Usage, format!("`{typed}` may be {} tasks", found.len()))),
+                _ => return Err(Error::new(Kind::Usage, format!("`{typed}` is ambiguous: it matches {} tasks", found.len()))),
             }
         }
         if self.wipe {

@@ -7,10 +7,10 @@ use crate::text;
 use clap::Args;
 use wire::v2::TaskList;
 
-/// List tasks, of one app or of all.
+/// List the tasks of one app or of all apps.
 #[derive(Clone, Debug, Args)]
 pub struct List {
-    /// Only tasks of this app
+    /// List only this app's tasks
     #[arg(value_parser = text::id)]
     pub(in crate::verbs) app: Option<String>,
 }
@@ -26,6 +26,6 @@ impl List {
             return session.json(&value["tasks"]);
         }
         let table = super::table(session, &list.tasks);
-        session.table(&table, "There are no tasks.")
+        session.table(&table, "No tasks.")
     }
 }

@@ -6,10 +6,10 @@ use crate::output::table::{Card, Cell};
 use crate::text;
 use clap::Args;
 
-/// Show one task: where it is, and what its checks say.
+/// Show a task's location and health check results.
 #[derive(Clone, Debug, Args)]
 pub struct Show {
-    /// A task id, or the end of one as `ekiden task list` prints
+    /// A task ID or ID suffix, as shown by `ekiden task list`
     #[arg(value_name = "TASK", value_parser = text::id)]
     id: String,
 }
@@ -43,11 +43,11 @@ impl Show {
         }
         for it in task.health_check_results.iter().flatten() {
             let cause = it.last_failure_cause.as_deref().filter(|_| !it.alive);
-            let failures = format!("{} failures in a row", text::number(it.consecutive_failures.0));
+            let failures = format!("{} consecutive failures", text::number(it.consecutive_failures.0));
             let word = match it.alive {
                 true => "alive".to_owned(),
                 false if super::is_unhealthy(it) => failures,
-                false => "not yet".to_owned(),
+                false => "pending".to_owned(),
             };
             field("check", &cause.map_or(word.clone(), |cause| format!("{word}: {cause}")));
         }

@@ -9,13 +9,13 @@ use clap::Args;
 use serde_json::json;
 use wire::v2::{TaskList, TaskSingle};
 
-/// Kill one task; another takes its place.
+/// Kill one task so that it is replaced.
 #[derive(Clone, Debug, Args)]
 pub struct Stop {
-    /// A task id, or the end of one as `ekiden task list` prints
+    /// A task ID or ID suffix, as shown by `ekiden task list`
     #[arg(value_name = "TASK", value_parser = text::id)]
     id: String,
-    /// Also destroy its volumes, where it keeps data on its node
+    /// Also destroy the task's persistent volumes
     #[arg(long)]
     wipe: bool,
 }

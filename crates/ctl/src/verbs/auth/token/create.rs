@@ -9,25 +9,25 @@ use clap::builder::PossibleValuesParser;
 use serde_json::json;
 use wire::v3;
 
-/// Make a token for a person or a program, and print it once. The first one of a cluster is an admin's for `/`, and from
-/// then on whoever has none may do nothing.
+/// Create an API token and print it once. A cluster's first token must be an admin token for `/`. Once it exists, every
+/// request needs a token.
 #[derive(Clone, Debug, Args)]
 pub struct Create {
-    /// Whose it is to be, such as anna or ci
+    /// The token's owner, such as anna or ci
     #[arg(value_parser = text::user)]
     name: String,
-    /// What it is good for, also for all before it: see; change apps; run commands in containers and look after nodes; make
-    /// tokens
+    /// The role; each includes the previous ones: viewer reads, deployer changes apps, operator runs commands in
+    /// containers and manages nodes, admin manages tokens
     #[arg(long, value_name = "ROLE", default_value = "viewer",
           value_parser = PossibleValuesParser::new(["viewer", "deployer", "operator", "admin"]))]
     role: String,
-    /// With which app, pod or group, and all that is in it
+    /// Limit the token to this app, pod or group and its contents
     #[arg(long, value_name = "ID", default_value = "/", value_parser = text::id)]
     scope: String,
-    /// For how long it is good; until it is revoked unless it is said
+    /// Token lifetime [default: no expiry]
     #[arg(long = "for", value_name = "TIME")]
     lasts: Option<String>,
-    /// Take the place of the one that this name has
+    /// Replace this owner's existing token
     #[arg(long)]
     replace: bool,
 }
@@ -47,10 +47,10 @@ impl Create {
             return session.json(&value).map_err(lost);
         }
         let token =
-            made.token.ok_or_else(|| Error::new(Kind::Unexpected, "the server has made a token, and keeps it"))?;
-        let until = made.until.map_or_else(|| "until it is revoked".to_owned(), |it| format!("until {it}"));
+            made.token.ok_or_else(|| Error::new(Kind::Unexpected, "the server created the token but did not return it"))?;
+        let until = made.until.map_or_else(|| "with no expiry".to_owned(), |it| format!("valid until {it}"));
         session
-            .note(&format!("{} is {} of {}, {until}. The token is not shown again:", made.name, made.role, made.scope));
+            .note(&format!("Created a token for {} with role {} on {}, {until}. It will not be shown again:", made.name, made.role, made.scope));
         session.data(&format!("{}\n", text::line(&token))).map_err(lost)
     }
 }

@@ -7,7 +7,7 @@ use crate::output::table::Cell;
 use clap::Args;
 use wire::v3;
 
-/// List who has a token, and for what.
+/// List tokens with their roles and scopes.
 #[derive(Clone, Debug, Args)]
 pub struct List {}
 
@@ -16,7 +16,8 @@ impl List {
         let (list, value) = session.ask::<v3::TokenList>(Request::get("/v3/tokens")).await?;
         let rows = (&["NAME", "ROLE", "SCOPE", "AGE", "BY", "UNTIL"][..], row);
         let nothing =
-            "Nobody has a token: everybody may do everything. `ekiden token create NAME --role admin` ends that.";
+            "No tokens, so anyone can do anything. Enable authentication with `ekiden token create NAME --role \
+             admin`.";
         session.list((&list.tokens, &value["tokens"]), |_| true, rows, nothing)
     }
 }

@@ -7,10 +7,10 @@ use crate::text;
 use crate::verbs::change;
 use clap::Args;
 
-/// End a token: its owner may do nothing any more.
+/// Revoke a token.
 #[derive(Clone, Debug, Args)]
 pub struct Revoke {
-    /// Whose token
+    /// The token's owner
     #[arg(value_parser = text::user)]
     name: String,
 }
@@ -18,7 +18,7 @@ pub struct Revoke {
 impl Revoke {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         session.tell_empty(Request::delete(format!("/v3/tokens/{}", self.name))).await?;
-        session.note(&format!("{}  has no token any more", self.name));
+        session.note(&format!("{}  token revoked", self.name));
         change::done(session, "revoked")
     }
 }

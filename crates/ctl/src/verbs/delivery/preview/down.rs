@@ -10,7 +10,7 @@ use crate::verbs::delivery::env;
 use clap::Args;
 use wire::v3::EnvironmentList;
 
-/// End a preview: nothing of it is left. One that has ended by itself is no failure.
+/// Remove a preview and everything in it. Succeeds if it has already expired.
 #[derive(Clone, Debug, Args)]
 pub struct Down {
     #[command(flatten)]
@@ -28,7 +28,7 @@ impl Down {
                 if self.which.place.project.is_none() && self.which.place.group.is_none() {
                     check_no_namesake(session, &path).await?;
                 }
-                session.note(&format!("{path}  is not there"));
+                session.note(&format!("{path}  does not exist"));
                 change::done(session, change::UNCHANGED)
             }
             ended => ended,
@@ -36,14 +36,14 @@ impl Down {
     }
 }
 
-/// Fails if a preview of the same name runs elsewhere and the user did not say where to look. It is not removed, since it may
-/// belong to another project.
+/// Fails if a preview with the same name runs in another group and the user did not specify one. It is not removed,
+/// because it may belong to another project.
 async fn check_no_namesake(session: &Session<'_>, path: &str) -> Result<()> {
     let name = path.rsplit('/').next().unwrap_or_default();
     let (list, _) = session.ask::<EnvironmentList>(Request::get("/v3/environments")).await?;
     let mut running = list.environments.iter().filter(|it| !it.ending);
     let Some(group) = running.find_map(|it| it.path.strip_suffix(&format!("/{name}"))) else { return Ok(()) };
-    let problem = format!("there is no preview {path}, but {group}/{name} is running; nothing was removed");
+    let problem = format!("preview {path} not found, but {group}/{name} is running; nothing was removed");
     Err(Error::new(Kind::NotFound, problem)
         .hint(format!("to remove that one, run `ekiden preview down {name} --in {group}`")))
 }

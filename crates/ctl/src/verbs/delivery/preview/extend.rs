@@ -9,12 +9,12 @@ use crate::verbs::delivery::env;
 use clap::Args;
 use wire::v3::{Environment, EnvironmentRequest};
 
-/// Have a preview go on for longer.
+/// Extend a preview's lifetime.
 #[derive(Clone, Debug, Args)]
 pub struct Extend {
     #[command(flatten)]
     which: Which,
-    /// For how long from now on
+    /// The new lifetime, counted from now
     #[arg(long, value_name = "TIME", default_value = "72h")]
     ttl: String,
 }
@@ -22,13 +22,13 @@ pub struct Extend {
 impl Extend {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let path = self.which.path(session).await?;
-        // What is not there is not made by a word that is about something else.
+        // Check that it exists, because the PUT would create it.
         let request = Request::get(env::url(&path));
         session.ask::<Environment>(request.clone()).await?;
         let body = EnvironmentRequest { ttl: Some(self.ttl.clone()), ..EnvironmentRequest::default() };
         env::put(session, &path, &body).await?;
         let until = session.ask::<Environment>(request).await?.0.until.unwrap_or_default();
-        session.note(&format!("{path}  is there until {until}"));
+        session.note(&format!("{path}  expires at {until}"));
         change::done(session, "extended")
     }
 }

@@ -6,7 +6,7 @@ use crate::error::Result;
 use crate::verbs::delivery::env;
 use clap::Args;
 
-/// List previews, and until when each is there.
+/// List previews and when they expire.
 #[derive(Clone, Debug, Args)]
 pub struct List {
     #[command(flatten)]
@@ -16,6 +16,6 @@ pub struct List {
 impl List {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let inside = format!("{}/", self.place.group(session).await?);
-        env::list(session, &inside, "There are no previews. `ekiden preview up` makes one.").await
+        env::list(session, &inside, "No previews. Create one with `ekiden preview up`.").await
     }
 }

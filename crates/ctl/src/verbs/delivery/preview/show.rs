@@ -6,7 +6,7 @@ use crate::error::Result;
 use crate::verbs::delivery::env;
 use clap::Args;
 
-/// Show the apps of a preview, and where they are found.
+/// Show a preview's apps and their addresses.
 #[derive(Clone, Debug, Args)]
 pub struct Show {
     #[command(flatten)]

@@ -1,4 +1,4 @@
-//! `ekiden preview sleep`.
+//! `ekiden preview suspend`.
 
 use super::{Which, rest};
 use crate::client::session::Session;
@@ -6,12 +6,12 @@ use crate::error::Result;
 use crate::verbs::change::Wait;
 use clap::Args;
 
-/// Have a preview run nothing for a while: its apps, data and names stay.
+/// Suspend a preview. Its instances stop, but its apps, data and names are kept.
 #[derive(Clone, Debug, Args)]
 pub struct Sleep {
     #[command(flatten)]
     which: Which,
-    /// Take over from deployments under way
+    /// Override running deployments
     #[arg(long)]
     force: bool,
     #[command(flatten)]

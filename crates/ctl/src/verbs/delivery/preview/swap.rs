@@ -10,20 +10,20 @@ use crate::verbs::delivery::env;
 use clap::Args;
 use wire::v3::{Environment, EnvironmentRequest};
 
-/// Give a preview another image, or one more app of its base. Those of its apps that call it find it.
+/// Change an image in a preview, or add an app from its base. The preview's other apps then use that copy.
 #[derive(Clone, Debug, Args)]
 pub struct Swap {
-    /// The number of the pull request, or the preview's name
+    /// The pull request number or the preview's name
     #[arg(value_parser = text::id)]
     name: String,
     #[command(flatten)]
     place: Place,
-    /// An app of the base, and the image that it has in the preview
+    /// An app from the base and its image in the preview
     #[arg(value_name = "APP=IMAGE", required = true, value_parser = image)]
     images: Vec<(String, String)>,
     #[command(flatten)]
     release: ReleaseOptions,
-    /// Take over from deployments under way
+    /// Override running deployments
     #[arg(long)]
     force: bool,
     #[command(flatten)]

@@ -9,56 +9,55 @@ use crate::verbs::delivery::env;
 use clap::Args;
 use wire::v3::EnvironmentRequest;
 
-/// Run the apps that a pull request changes, beside all others of a base. Called again, it brings what is new.
+/// Create or update a preview. It runs the apps that a pull request changes, and uses the base for all others.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Up {
-    /// The number of the pull request; that of the CI job unless it is said
+    /// The pull request number [default: detected from the CI job]
     #[arg(long, value_name = "NUMBER")]
     pr: Option<u64>,
-    /// A name, where there is no pull request
+    /// A name to use instead of a pull request number
     #[arg(long, value_name = "NAME", conflicts_with = "pr", value_parser = text::id)]
     name: Option<String>,
     #[command(flatten)]
     place: Place,
-    /// The group that has all apps as they are without the change, such as /staging
+    /// The group that runs the unchanged apps, such as /staging
     #[arg(long, value_name = "ID", value_parser = text::id)]
     base: String,
-    /// An app of the base that the pull request changes, with its image; may be repeated
+    /// An app from the base to run with a new image; repeatable
     #[arg(long = "set", value_name = "APP=IMAGE", required_unless_present_any = ["full", "data"], value_parser = image)]
     images: Vec<(String, String)>,
-    /// An app of the base that the preview has with data of its own, and the snapshot with which they begin; may be repeated
+    /// An app from the base to run with its own data, starting from this snapshot; repeatable
     #[arg(long, value_name = "APP=SNAPSHOT", value_parser = snapshot)]
     data: Vec<(String, String)>,
-    /// Copy all other apps of the base as well
+    /// Also copy all other apps from the base
     #[arg(long)]
     full: bool,
-    /// For how long from now on
+    /// The preview's lifetime, counted from now
     #[arg(long, value_name = "TIME", default_value = "72h")]
     ttl: String,
-    /// Put it to sleep when nobody has changed anything in it for so long
+    /// Suspend the preview after this long without a change
     #[arg(long, value_name = "TIME")]
     sleep_after: Option<String>,
-    /// Where to read more, such as the pull request
+    /// A link to more information, such as the pull request
     #[arg(long, value_name = "URL")]
     link: Option<String>,
     #[command(flatten)]
     release: ReleaseOptions,
-    /// Take over from deployments under way
+    /// Override running deployments
     #[arg(long)]
     force: bool,
     #[command(flatten)]
     wait: Wait,
 }
 
-const AFTER_HELP: &str = "\
-Each app calls others by `${service.NAME}` in its variables: in the preview that is the preview's own app where it has one, \
-and the base's otherwise.";
+const AFTER_HELP: &str = "Apps refer to each other with `${service.NAME}` in their environment variables. In a preview, this resolves \
+         to the preview's copy of the app if there is one, and to the base's app otherwise.";
 
 impl Up {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let named = self.pr.map(|it| it.to_string()).or_else(|| self.name.clone());
-        let name = named.map_or_else(|| pr_of_ci(session, "say it by --pr or --name"), Ok)?;
+        let name = named.map_or_else(|| pr_of_ci(session, "use --pr or --name"), Ok)?;
         let path = self.place.path(session, &name).await?;
         let body = EnvironmentRequest {
             base: Some(text::app_id(&self.base)),

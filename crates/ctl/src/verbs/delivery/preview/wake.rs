@@ -1,4 +1,4 @@
-//! `ekiden preview wake`.
+//! `ekiden preview resume`.
 
 use super::{Which, rest};
 use crate::client::session::Session;
@@ -6,12 +6,12 @@ use crate::error::Result;
 use crate::verbs::change::Wait;
 use clap::Args;
 
-/// Have a preview that sleeps run again, as it was; the next `preview up` does that too.
+/// Resume a suspended preview. `preview up` also resumes it.
 #[derive(Clone, Debug, Args)]
 pub struct Wake {
     #[command(flatten)]
     which: Which,
-    /// Take over from deployments under way
+    /// Override running deployments
     #[arg(long)]
     force: bool,
     #[command(flatten)]

@@ -13,41 +13,38 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use wire::v3::{AppSummary, Release, ReleaseContent, ReleaseList};
 
-/// A first release is called so.
+/// The version of a project's first release.
 const FIRST: &str = "0.1.0";
-/// Without a release before it a change log has so many commits.
+/// The number of commits in the notes if there is no earlier release.
 const COMMITS_MAX: &str = "200";
-/// Another build may take the same version meanwhile: so often the next one is tried.
+/// The number of versions to try, because concurrent builds may claim the same one.
 const TRIES: u32 = 5;
 
-/// Keep what a build has made: app file, images and change log, under the next version.
+/// Create a release from the app file, its images and the commit log.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Create {
-    /// Its name; the next version by what the commits since the last release say
+    /// The release name [default: the next version, derived from the commits since the last release]
     #[arg(value_parser = crate::text::id)]
     new: Option<String>,
-    /// The app file; the ekiden.yaml of this directory
+    /// The app file [default: ekiden.yaml]
     #[arg(long, value_name = "FILE")]
     file: Option<String>,
     #[command(flatten)]
     reading: Reading,
-    /// How far the version goes up, whatever the commits say
+    /// The part of the version to increment, regardless of the commits
     #[arg(long, value_enum, conflicts_with = "new")]
     bump: Option<Bump>,
-    /// Also write release.json and release.md into this directory, for the build to keep
+    /// Also write release.json and release.md to this directory, as build artifacts
     #[arg(long, value_name = "DIR")]
     out: Option<String>,
 }
 
-const AFTER_HELP: &str = "\
-For the build of what was merged: `ekiden release create --image api=registry.example/pay-api:$SHA` prints the name, such \
-as 1.4.0. A commit has one release: called once more, it prints the same. `ekiden promote 1.4.0 --to production` brings it \
-somewhere.
-
-Commits that begin with `feat:` count the version up by a minor number, those with `!` before the colon by a major one, \
-all others by a patch. Where the cluster runs an image already, its digest is kept with the release, and no tag can lead \
-elsewhere later.";
+const AFTER_HELP: &str = "Run this in the build of a merged commit. `ekiden release create --image api=registry.example/pay-api:$SHA` \
+         prints the release name, such as 1.4.0. Each commit has one release, so running it again prints the same \
+         name. Deploy it with `ekiden promote 1.4.0 --to production`.\n\nCommits that start with `feat:` bump the \
+         minor version, those with `!` before the colon the major version, and all others the patch version. If the \
+         cluster already runs an image, the release records its digest, so a later push to the tag has no effect.";
 
 impl Create {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -66,7 +63,7 @@ impl Create {
             let request = Request::get("/v3/releases").with("project", if project.is_empty() { "/" } else { &project });
             let (before, _) = session.ask::<ReleaseList>(request).await?;
             if let Some(same) = before.releases.iter().find(|it| !sha.is_empty() && sha_of(it) == sha) {
-                session.note(&format!("{} is of this commit already", same.name));
+                session.note(&format!("this commit is already released as {}", same.name));
                 return self.tell(session, &project, &same.name).await;
             }
             let last = before.releases.first();
@@ -80,12 +77,12 @@ impl Create {
             let request = Request::put(format!("/v3/releases{project}/{name}"), Value::Object(body).to_string());
             match session.ask::<Release>(request).await {
                 Ok((made, _)) => return self.tell(session, &project, &made.name).await,
-                // Another build was faster.
+                // Another build claimed this version.
                 Err(err) if err.kind == Kind::Locked && self.new.is_none() => taken.push(name),
                 Err(err) => return Err(err),
             }
         }
-        Err(Error::new(Kind::Temporary, "other builds take each version first").hint("try again, or give a name"))
+        Err(Error::new(Kind::Temporary, "other builds claimed every version that was tried").hint("try again, or specify a name"))
     }
 
     fn name(&self, last: Option<&str>, commits: &[Commit], taken: &[String]) -> Result<String> {
@@ -95,8 +92,8 @@ impl Create {
         let Some(last) = taken.last().map(String::as_str).or(last) else { return Ok(FIRST.to_owned()) };
         let bump = if taken.is_empty() { self.bump.unwrap_or_else(|| changes::bump(commits)) } else { Bump::Patch };
         changes::next(last, bump).ok_or_else(|| {
-            let what = format!("nobody knows which version comes after '{last}'");
-            Error::new(Kind::Usage, what).hint("give the release a name, such as 1.4.0")
+            let what = format!("cannot derive the version after '{last}'");
+            Error::new(Kind::Usage, what).hint("specify a release name, such as 1.4.0")
         })
     }
 
@@ -118,12 +115,12 @@ impl Create {
         }
         session.data(&format!("{name}\n"))?;
         let name = crate::text::shell_word(name);
-        session.note(&format!("`ekiden promote {name} --to ENVIRONMENT` brings it somewhere"));
+        session.note(&format!("deploy it with `ekiden promote {name} --to ENVIRONMENT`"));
         Ok(())
     }
 }
 
-/// The commits since then, the newest first; none where there is no git, or no clone.
+/// Returns the commits after `since`, newest first. Empty without git or a repository.
 fn commits(session: &Session<'_>, since: &str) -> Vec<Commit> {
     const FORM: &str = "--format=%H%x1f%s%x1f%b%x1e";
     let range = format!("{since}..HEAD");
@@ -146,7 +143,7 @@ fn sha_of(it: &Release) -> &str {
     it.provenance.git.as_ref().and_then(|it| it.sha.as_deref()).unwrap_or_default()
 }
 
-/// The image of each app by its name, with its digest where the cluster knows it.
+/// Returns each app's image by app name, with its digest if the cluster knows it.
 async fn images(session: &mut Session<'_>, project: &str, apps: &[appfile::App]) -> Result<BTreeMap<String, String>> {
     let (mut images, mut open) = (BTreeMap::new(), String::new());
     for app in apps {
@@ -164,7 +161,7 @@ async fn images(session: &mut Session<'_>, project: &str, apps: &[appfile::App])
         images.insert(name_in(project, &app.id).to_owned(), pinned);
     }
     if !open.is_empty() {
-        session.note(&format!("kept by their tags, which may lead elsewhere later: {open}"));
+        session.note(&format!("no digest is known for these images, so their tags may change later: {open}"));
     }
     Ok(images)
 }

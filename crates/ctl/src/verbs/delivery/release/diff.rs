@@ -10,16 +10,16 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use wire::v3;
 
-/// Say what differs between two releases.
+/// Show the differences between two releases.
 #[derive(Clone, Debug, Args)]
 pub struct Diff {
-    /// The one, such as 1.3.0 or pay/1.3.0
+    /// The old release, such as 1.3.0 or pay/1.3.0
     #[arg(value_parser = text::id)]
     before: String,
-    /// The other
+    /// The new release
     #[arg(value_parser = text::id)]
     after: String,
-    /// As they are in this environment of the app file
+    /// Compare them with this environment's overrides
     #[arg(long, value_name = "NAME")]
     env: Option<String>,
 }
@@ -34,13 +34,13 @@ impl Diff {
         let mut lines = Vec::new();
         for (id, now) in after {
             match before.get(id) {
-                None => lines.push(format!("{id}  is new\n")),
+                None => lines.push(format!("{id}  added\n")),
                 Some(then) => lines.extend(between(then, now).iter().map(|it| format!("{id}  {it}\n"))),
             }
         }
-        lines.extend(before.keys().filter(|it| !after.contains_key(*it)).map(|it| format!("{it}  is gone\n")));
+        lines.extend(before.keys().filter(|it| !after.contains_key(*it)).map(|it| format!("{it}  removed\n")));
         if lines.is_empty() {
-            session.note("nothing differs");
+            session.note("no differences");
         }
         session.data(&lines.concat())
     }

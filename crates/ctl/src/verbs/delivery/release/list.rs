@@ -8,10 +8,10 @@ use crate::text;
 use clap::Args;
 use wire::v3::{Release, ReleaseList};
 
-/// List releases, the newest first.
+/// List releases, newest first.
 #[derive(Clone, Debug, Args)]
 pub struct List {
-    /// Only those of this project, such as /pay
+    /// List only this project's releases, such as /pay
     #[arg(value_parser = text::id)]
     project: Option<String>,
 }
@@ -39,7 +39,7 @@ impl List {
             ]
         };
         let rows = (&["PROJECT", "RELEASE", "AGE", "COMMIT", "BRANCH", "BY", "SUBJECT"][..], row);
-        let nothing = "There are no releases. `ekiden release create` makes one.";
+        let nothing = "No releases. Create one with `ekiden release create`.";
         session.list((&list.releases, &value["releases"]), |_| true, rows, nothing)
     }
 }

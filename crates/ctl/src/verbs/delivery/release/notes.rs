@@ -6,7 +6,7 @@ use crate::error::Result;
 use crate::text;
 use clap::Args;
 
-/// Print the change log of a release.
+/// Print a release's notes.
 #[derive(Clone, Debug, Args)]
 pub struct Notes {
     /// The release, such as 1.4.0 or pay/1.4.0

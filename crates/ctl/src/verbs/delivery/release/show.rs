@@ -6,7 +6,7 @@ use crate::error::Result;
 use crate::text;
 use clap::Args;
 
-/// Show a release: its commit, its images and its notes.
+/// Show a release's notes and images.
 #[derive(Clone, Debug, Args)]
 pub struct Show {
     /// The release, such as 1.4.0 or pay/1.4.0
