@@ -718,7 +718,7 @@ impl Step {
 pub struct Applied {
     /// The entry's index.
     pub index: u64,
-    /// The version of what was put, removed or restarted.
+    /// The version created by the change.
     pub version: Option<Version>,
     /// The deployment that applies the change.
     pub deployment: Option<DeploymentId>,

@@ -1,4 +1,4 @@
-//! Why something that is asked of the cluster changes nothing.
+//! The errors with which the state machine rejects commands.
 
 use model::{
     AppId, DeploymentId, ENVIRONMENTS_MAX, InstanceId, LOGINS_MAX, Lock, LockId, MEMBERS_MAX, NodeId, PathId,
@@ -7,124 +7,125 @@ use model::{
 use std::fmt;
 use std::sync::Arc;
 
-/// Why an entry changed nothing: an answer, the same on every member.
+/// Why an entry changed nothing. Every server computes the same rejection.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Rejected {
     /// No such app.
     #[error("App '{app}' does not exist")]
     NoApp {
-        /// Which.
+        /// The app.
         app: AppId,
     },
     /// No such deployment, or it has ended.
     #[error("DeploymentPlan {deployment} does not exist")]
     NoDeployment {
-        /// Which.
+        /// The deployment.
         deployment: DeploymentId,
     },
-    /// No such instance, or it does not run.
-    #[error("instance {instance} does not run")]
+    /// No such instance, or it is not running.
+    #[error("instance {instance} is not running")]
     NotRunning {
-        /// Which.
+        /// The instance.
         instance: InstanceId,
     },
     /// No such node.
     #[error("Node '{node}' does not exist")]
     NoNode {
-        /// Which.
+        /// The node.
         node: NodeId,
     },
-    /// There is an app of this name already.
+    /// The app already exists.
     #[error("An app with id [{app}] already exists.")]
     Exists {
-        /// Which.
+        /// The app.
         app: AppId,
     },
-    /// One app's path would lie inside another's.
+    /// One app's path would be nested in another's.
     #[error(
-        "App '{app}' cannot be created: its path lies inside, or around, that of app '{other}'. Choose another id."
+        "App '{app}' cannot be created: it would contain or be nested in app '{other}'. Choose another id."
     )]
     Nested {
-        /// The new one.
+        /// The new app.
         app: AppId,
-        /// The one that is there.
+        /// The existing app.
         other: AppId,
     },
     /// The app was changed since it was read.
-    #[error("App '{app}' was changed meanwhile: its version is not the expected one. Read it again and repeat.")]
+    #[error("App '{app}' has changed and no longer has the expected version. Read it again and retry.")]
     Changed {
-        /// Which.
+        /// The app.
         app: AppId,
     },
     /// No such group.
     #[error("Group '{group}' does not exist")]
     NoGroup {
-        /// Which.
+        /// The group.
         group: PathId,
     },
     /// There was no such group at that version.
     #[error("Group '{group}' does not exist in that version")]
     NoGroupVersion {
-        /// Which.
+        /// The group.
         group: PathId,
     },
-    /// There is a group of this name already.
+    /// The group already exists.
     #[error("Group {group} is already created. Use PUT to change this group.")]
     GroupExists {
-        /// Which.
+        /// The group.
         group: PathId,
     },
-    /// An app has the path of a group, or a group that of an app.
+    /// The path is in use by an app.
     #[error("An app with the path {path} already exists.")]
     PathIsApp {
-        /// Which.
+        /// The path.
         path: PathId,
     },
-    /// What is there is a pod, and what is to come an app, or the other way about.
+    /// An app would replace a pod, or the reverse.
     #[error("'{path}' is {there}: an app and a pod cannot have the same path. Choose another id, or delete it first.")]
     OtherKind {
-        /// Which.
+        /// The path.
         path: PathId,
-        /// What is there.
+        /// The existing kind.
         there: &'static str,
     },
-    /// A group has the path of an app.
+    /// The path is in use by a group.
     #[error("'{path}' is a group: an app and a group cannot have the same path. Choose another id.")]
     PathIsGroup {
-        /// Which.
+        /// The path.
         path: PathId,
     },
-    /// Apps depend on each other in a circle.
+    /// The dependencies form a cycle.
     #[error("Dependency graph has cyclic dependencies.")]
     Cyclic,
-    /// Too many apps would wait for each other.
+    /// A dependency chain is too long.
     #[error(
-        "The dependencies of app '{app}' are a chain of {length} apps that wait for each other, and at most {max} may: let it, or those that it depends on, depend on fewer."
+        "App '{app}' has a dependency chain of {length} apps, and the limit is {max}. Remove some dependencies from \
+         the chain."
     )]
     TooDeep {
-        /// Who would wait for all others.
+        /// The last app of the chain.
         app: AppId,
-        /// How many they are, with it.
+        /// The chain's length.
         length: u32,
         /// The limit.
         max: u32,
     },
-    /// Volumes or what belongs to them would change, while instances hold them.
+    /// Persistent volumes would change while they hold data.
     #[error(
         "App '{app}' has persistent volumes: {what} cannot be changed. Create another app, or delete this one first."
     )]
     Resident {
-        /// Which.
+        /// The app.
         app: AppId,
         /// What would change.
         what: &'static str,
     },
-    /// Another app has an external volume of this name, and it is not shared.
-    #[error("External volume '{volume}' is used by app '{app}' already, and is not shared.")]
+    /// Another app uses this non-shared external volume.
+    #[error("External volume '{volume}' is already used by app '{app}' and is not shared.")]
     VolumeTaken {
         /// The volume's name.
         volume: String,
-        /// Who has it.
+        /// The app that uses it.
         app: AppId,
     },
     /// No such persistent volume.
@@ -136,21 +137,23 @@ pub enum Rejected {
     /// A change to persistent volumes is not possible in their current state. The text has the problem and the fix.
     #[error("{0}")]
     VolumeConflict(String),
-    /// Another app is found under this name, and the operator wants one for each.
+    /// Another app has this Consul service name, and unique names are required.
     #[error(
-        "App '{}' would be found in Consul as '{}', as app '{}' is. Choose another id or port name, or name the service by the label 'consul'.",
+        "App '{}' would register in Consul as '{}', which app '{}' already uses. Choose another id or port name, or \
+         set the service name with the 'consul' label.",
         .0.app, .0.service, .0.other
     )]
     ServiceTaken(SharedService),
-    /// Too many deployments are under way.
+    /// Too many deployments are active.
     #[error(
-        "Max number ({max}) of running deployments is achieved. Wait for existing deployments to complete or cancel one using force=true parameter. You can increase max deployment number by using --max_running_deployments parameter"
+        "Max number ({max}) of running deployments is achieved. Wait for existing deployments to complete or cancel \
+         one using force=true parameter. You can increase max deployment number by using --max-deployments parameter"
     )]
     TooManyDeployments {
         /// The limit.
         max: u32,
     },
-    /// Deployments under way hold an app.
+    /// Active deployments lock an app.
     #[error(
         "App is locked by one or more deployments. Override with the option '?force=true'. View details at '/v2/deployments/<DEPLOYMENT_ID>'."
     )]
@@ -158,108 +161,111 @@ pub enum Rejected {
         /// Those deployments.
         deployments: Vec<DeploymentId>,
     },
-    /// Another request had this name.
-    #[error("this Idempotency-Key was used for another request, which deployment {deployment} carries out")]
+    /// The idempotency key belongs to a different request.
+    #[error("this Idempotency-Key was already used for a different request (deployment {deployment})")]
     KeyTaken {
-        /// What came of that.
+        /// The deployment of that request.
         deployment: DeploymentId,
     },
-    /// Somebody has locked it, or it is pinned.
+    /// The path is locked by another user or pinned.
     #[error("{0}")]
     Guarded(Guard),
     /// There is no such lock, or it has ended.
-    #[error("There is no lock '{lock}': `ekiden locks` shows which there are")]
+    #[error("Lock '{lock}' does not exist: run `ekiden locks` to list locks")]
     NoLock {
-        /// Which.
+        /// The lock.
         lock: LockId,
     },
     /// There is nothing to lock.
-    #[error("There is no app, pod or group '{path}'")]
+    #[error("No app, pod or group exists at '{path}'")]
     NoPath {
-        /// Where.
+        /// The path.
         path: PathId,
     },
-    /// There are as many locks as there may be.
-    #[error("There are {max} locks already, and there may be no more: `ekiden unlock` ends one")]
+    /// The lock limit is reached.
+    #[error("The limit of {max} locks is reached: release one with `ekiden unlock`")]
     TooManyLocks {
         /// The limit.
         max: usize,
     },
-    /// The app was never so, or it is forgotten.
+    /// The version never existed or was pruned.
     #[error("App '{app}' does not exist in version {version}")]
     NoAppVersion {
-        /// Which.
+        /// The app.
         app: AppId,
-        /// Which version.
+        /// The version.
         version: Version,
     },
-    /// No service port is left to choose.
+    /// No service port is free.
     #[error("All ports in the range of the setting 'service_ports' are already in use")]
     NoServicePort,
     /// Another agent has this name.
     #[error(
-        "Node name '{node}' is taken: another agent, with another data directory, has it and is not lost. Give this agent another name, or stop the other one."
+        "Node name '{node}' is in use by an active agent with a different data directory. Give this agent another \
+         name, or stop the other one."
     )]
     NameTaken {
-        /// Which name.
+        /// The name.
         node: NodeId,
     },
-    /// No container of this instance is known as an orphan.
-    #[error("There is no orphan '{instance}': `ekiden orphan list` shows which there are")]
+    /// No such orphan.
+    #[error("Orphan '{instance}' does not exist: run `ekiden orphan list` to list orphans")]
     NoOrphan {
-        /// Which.
+        /// The instance.
         instance: InstanceId,
     },
-    /// A container cannot be an instance again.
-    #[error("orphan '{instance}' cannot be adopted: {why}. `ekiden orphan remove` ends it when its app runs otherwise")]
+    /// An orphan cannot be adopted.
+    #[error("orphan '{instance}' cannot be adopted: {why}. Once its app has other instances, remove it with `ekiden \
+             orphan remove`")]
     Unadoptable {
-        /// Which.
+        /// The instance.
         instance: InstanceId,
-        /// Why.
+        /// The reason.
         why: String,
     },
     /// The node is not lost.
     #[error("Node '{node}' is not lost: stop its agent first, then remove it.")]
     NodeAlive {
-        /// Which.
+        /// The node.
         node: NodeId,
     },
-    /// Who asks is not known, or not any more.
-    #[error("this needs a token, and the request has none, or one that is not good any more")]
+    /// The caller has no valid token.
+    #[error("authentication required: the token is missing, expired or revoked")]
     NoToken,
-    /// The token of who asks does not allow it.
+    /// The caller's token does not allow the command.
     #[error("{0}")]
     Forbidden(Box<Refusal>),
-    /// Somebody has a token of this name.
-    #[error("'{name}' has a token already: revoke it first, or have it replaced")]
+    /// A token with this name exists.
+    #[error("'{name}' already has a token: revoke or replace it")]
     NameHasToken {
-        /// Whose.
+        /// The name.
         name: String,
     },
-    /// Nobody has a token of this name.
-    #[error("'{name}' has no token: `ekiden token list` shows who has one")]
+    /// No token has this name.
+    #[error("'{name}' has no token: run `ekiden token list` to list tokens")]
     NobodysToken {
-        /// Whose.
+        /// The name.
         name: String,
     },
-    /// There must always be somebody who can make tokens.
-    #[error("there must be an admin's token for '/' that does not end: make that one first, and revoke it last")]
+    /// A non-expiring, cluster-wide admin token must always exist.
+    #[error("a non-expiring admin token for '/' must always exist: create one first")]
     NoMaster,
-    /// There are as many tokens as there may be.
-    #[error("there are {TOKENS_MAX} tokens, and there may be no more: `ekiden token revoke` ends one")]
+    /// The token limit is reached.
+    #[error("the limit of {TOKENS_MAX} tokens is reached: revoke one with `ekiden token revoke`")]
     TooManyTokens,
-    /// As many people are logged in as may be.
-    #[error("there are {LOGINS_MAX} logins, and there may be no more: one that ends makes room")]
+    /// The login session limit is reached.
+    #[error("the limit of {LOGINS_MAX} login sessions is reached: try again when one has ended")]
     TooManyLogins,
     /// No such secret.
-    #[error("There is no secret '{path}': `ekiden secret list` shows which there are")]
+    #[error("Secret '{path}' does not exist: run `ekiden secret list` to list secrets")]
     NoSecret {
-        /// Which.
+        /// The secret.
         path: PathId,
     },
-    /// An app could not start for want of a secret.
+    /// An app references a missing secret.
     #[error(
-        "App '{app}' has the secret '{path}', which is not there, or is for other groups: `ekiden secret set {path}` gives it a value"
+        "App '{app}' uses the secret '{path}', which does not exist or is not available to it: create it with \
+         `ekiden secret set {path}`"
     )]
     SecretMissing {
         /// The app.
@@ -287,117 +293,123 @@ pub enum Rejected {
         /// The problem and its fix.
         why: String,
     },
-    /// An app has the secret.
+    /// An app uses the secret.
     #[error(
-        "App '{app}' has the secret '{path}', or would go back to a version that has: change or remove the app first"
+        "App '{app}' uses the secret '{path}', or could roll back to a version that does: change or remove the app \
+         first"
     )]
     SecretUsed {
-        /// The first that has it.
+        /// The first app that uses it.
         app: AppId,
         /// The secret.
         path: PathId,
     },
-    /// There are as many secrets as there may be.
-    #[error("there are {SECRETS_MAX} secrets, or their values are too long together: `ekiden secret rm` removes one")]
+    /// The limit on the number or size of secrets is reached.
+    #[error("the limit of {SECRETS_MAX} secrets, or on their total size, is reached: remove one with `ekiden secret \
+             rm`")]
     TooManySecrets,
     /// No such run policy.
-    #[error("There is no run policy for '{path}': `ekiden policy list` shows which there are")]
+    #[error("No run policy exists for '{path}': run `ekiden policy list` to list policies")]
     NoRunPolicy {
-        /// For which group.
+        /// The policy's path.
         path: PathId,
     },
-    /// There is another release of this name.
-    #[error("there is a release {name} of '{project}' already, of another commit: `ekiden release list` shows it")]
+    /// A different release has this name.
+    #[error("release {name} of '{project}' already exists for another commit: see `ekiden release list`")]
     ReleaseExists {
         /// The project's group.
         project: PathId,
         /// The release's name.
         name: String,
     },
-    /// There are as many run policies as there may be.
-    #[error("there are {RUN_POLICIES_MAX} run policies, and there may be no more: `ekiden policy rm` removes one")]
+    /// The run policy limit is reached.
+    #[error("the limit of {RUN_POLICIES_MAX} run policies is reached: remove one with `ekiden policy rm`")]
     TooManyRunPolicies,
-    /// Run policies do not allow it.
+    /// The change violates run policies.
     #[error("{}", Barred::list(.0))]
     Barred(Vec<Barred>),
     /// No such environment.
-    #[error("There is no environment '{path}': `ekiden env list` shows which there are")]
+    #[error("Environment '{path}' does not exist: run `ekiden env list` to list environments")]
     NoEnvironment {
-        /// Which.
+        /// The environment.
         path: PathId,
     },
-    /// A group cannot be an environment, or not this one.
-    #[error("'{path}' cannot be this environment: {why}")]
+    /// The requested environment is invalid for this path.
+    #[error("cannot use '{path}' for this environment: {why}")]
     NoSuchEnvironment {
-        /// Which.
+        /// The path.
         path: PathId,
-        /// Why not, and what to do.
+        /// The problem and the fix.
         why: String,
     },
-    /// There are as many environments as there may be.
-    #[error("there are {ENVIRONMENTS_MAX} environments, and there may be no more: `ekiden env remove` ends one")]
+    /// The environment limit is reached.
+    #[error("the limit of {ENVIRONMENTS_MAX} environments is reached: remove one with `ekiden env remove`")]
     TooManyEnvironments,
-    /// Apps name services that cannot be looked up.
+    /// Apps reference services that cannot be resolved.
     #[error("{}", Misnamed::list(.0))]
     Misnamed(Vec<Misnamed>),
-    /// No such member.
-    #[error("there is no member {member}: `ekiden member list` shows which there are")]
+    /// No such server.
+    #[error("server {member} does not exist: run `ekiden server list` to list servers")]
     NoMember {
-        /// Which.
+        /// The server.
         member: u64,
     },
-    /// A member of this number was removed, with what it had on its disk.
-    #[error("member {member} was removed, and its number is not given again: have it join under another one")]
+    /// The server with this ID was removed.
+    #[error("server {member} was removed, and IDs are not reused: join it as a new server")]
     FormerMember {
-        /// Which.
+        /// The server.
         member: u64,
     },
-    /// What a member says it had acknowledged is not on its disk.
+    /// The server's disk lacks entries that it acknowledged.
     #[error(
-        "member {member} has lost its disk: what it acknowledged is not there any more, so it does not belong under this number. Remove it by `ekiden member remove {member}`, empty its data directory, and have it join as a new one: `ekiden server invite member`"
+        "server {member} has lost its data, including entries that it acknowledged, so it cannot rejoin with this \
+         ID. Run `ekiden server remove {member}`, empty its data directory and join it as a new server with `ekiden \
+         server join-token member`"
     )]
     LostDisk {
-        /// Which.
+        /// The server.
         member: u64,
     },
-    /// Without it the others could not go on.
+    /// Removing the server would lose the quorum.
     #[error(
-        "without member {member} the others have no majority, because these are silent: {silent}. Start them, or remove them first"
+        "removing server {member} would lose the quorum, because these are unresponsive: {silent}. Start or remove \
+         them first"
     )]
     NoMajority {
-        /// Which.
+        /// The server.
         member: u64,
-        /// Who is not heard of, as `member 2, member 3`.
+        /// The unresponsive servers, as a comma-separated list.
         silent: String,
     },
-    /// Somebody has to be there.
-    #[error("this is the only member: what it has, nobody else has")]
+    /// The last server cannot be removed.
+    #[error("cannot remove the last server: it holds the only copy of the cluster state")]
     LastMember,
-    /// There are as many members as there may be.
-    #[error("there are {MEMBERS_MAX} members, and there may be no more: remove one first")]
+    /// The server limit is reached.
+    #[error("the limit of {MEMBERS_MAX} servers is reached: remove one first")]
     TooManyMembers,
-    /// Some members could not read it.
+    /// The command needs a newer format version than the cluster has enabled.
     #[error(
-        "members of an earlier version could not read this: it is possible once all have the same version, which `ekiden member list` shows, and none has `hold_formats` set"
+        "this requires a newer format version: upgrade all servers (see `ekiden server list`) and unset \
+         `pin_format_version` on each"
     )]
     NotYet,
-    /// The entry says nothing new: a repeated report, a plan overtaken by events.
+    /// The entry has no effect, such as a repeated report or an outdated plan.
     #[error("nothing to do")]
     Nothing,
 }
 
-/// What a user's token does not allow.
+/// The details of an authorization failure.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// Whose token.
+    /// The token's name.
     pub name: String,
-    /// What its owner may do …
+    /// The token's role.
     pub role: Role,
-    /// … with what.
+    /// The token's scope.
     pub scope: PathId,
-    /// What is needed for this.
+    /// The required role.
     pub needs: Role,
-    /// What would have changed outside of the scope; absent: it is the role that does not do.
+    /// The path outside the scope, or `None` if the role is insufficient.
     pub path: Option<PathId>,
 }
 
@@ -405,81 +417,80 @@ impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { name, role, scope, needs, path } = self;
         match path {
-            None => write!(f, "'{name}' is {role} of '{scope}', and this needs the role {needs}"),
-            Some(path) if path.is_root() => write!(f, "'{name}' is {role} of '{scope}', and this is for all of '/'"),
-            Some(path) => write!(f, "'{name}' is {role} of '{scope}', and '{path}' is not in it"),
+            None => write!(f, "'{name}' has the role {role} on '{scope}', but this requires the role {needs}"),
+            Some(path) if path.is_root() => write!(f, "'{name}' has the role {role} on '{scope}', but this requires access to '/'"),
+            Some(path) => write!(f, "'{name}' has the role {role} on '{scope}', which does not include '{path}'"),
         }
     }
 }
 
-/// A rule of a run policy that a change would break.
+/// A violated rule of a run policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Barred {
-    /// For which group the policy is.
+    /// The policy's path.
     pub path: PathId,
-    /// The rule, by its name in the API.
+    /// The rule's name in the API.
     pub rule: &'static str,
-    /// What breaks it, and what would not.
+    /// The violation and the allowed values.
     pub why: String,
 }
 
 impl Barred {
-    /// So many are told at once.
+    /// Maximum number listed in a message.
     const TOLD: usize = 20;
 
     fn list(all: &[Self]) -> String {
         let told: Vec<String> = all.iter().take(Self::TOLD).map(ToString::to_string).collect();
         let more =
             if all.len() > Self::TOLD { format!("; and {} more", all.len() - Self::TOLD) } else { String::new() };
-        format!("{}{more}. An admin of what is around it can change that: `ekiden policy show`", told.join("; "))
+        format!("{}{more}. An admin of the enclosing group can change the policy: see `ekiden policy show`", told.join("; "))
     }
 }
 
 impl fmt::Display for Barred {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { path, rule, why } = self;
-        write!(f, "the run policy of '{path}' forbids it by '{rule}': {why}")
+        write!(f, "rule '{rule}' of the run policy for '{path}' is violated: {why}")
     }
 }
 
-/// A service that an app names, and that has no address.
+/// A service reference that cannot be resolved.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Misnamed {
     /// The app.
     pub app: AppId,
-    /// The name, as it stands between the brackets.
+    /// The name in the reference.
     pub name: String,
-    /// Why it has none, and what to do.
+    /// The problem and the fix.
     pub why: String,
 }
 
 impl Misnamed {
-    /// So many are told at once.
+    /// Maximum number listed in a message.
     const TOLD: usize = 20;
 
     fn list(all: &[Self]) -> String {
         let told = all.iter().take(Self::TOLD);
         let told: Vec<String> =
-            told.map(|Self { app, name, why }| format!("app '{app}' names '${{service.{name}}}': {why}")).collect();
+            told.map(|Self { app, name, why }| format!("app '{app}' references '${{service.{name}}}': {why}")).collect();
         let more =
             if all.len() > Self::TOLD { format!("; and {} more", all.len() - Self::TOLD) } else { String::new() };
         format!("{}{more}", told.join("; "))
     }
 }
 
-/// What stands in the way of a change: a lock that somebody else has, or a pin.
+/// Another user's lock, or a pin, that blocks a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Guard {
-    /// What would have changed.
+    /// The path that would have changed.
     pub path: PathId,
     /// The lock.
     pub lock: Arc<Lock>,
-    /// Until when it holds, on the calendar; absent: until somebody ends it.
+    /// When it expires, in wall-clock time, if ever.
     pub until: Option<Timestamp>,
 }
 
 impl fmt::Display for Guard {
-    /// Who, why, until when, and what to do about it.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { path, lock, until } = self;
         let Lock { owner, reason, link, since, .. } = &**lock;
@@ -488,7 +499,7 @@ impl fmt::Display for Guard {
             None => write!(f, "'{path}' is locked by {owner} since {since}")?,
         }
         if lock.path != *path {
-            write!(f, ", as all of '{}'", lock.path)?;
+            write!(f, ", as part of '{}'", lock.path)?;
         }
         if let Some(until) = until {
             write!(f, ", until {until}")?;
@@ -501,19 +512,19 @@ impl fmt::Display for Guard {
         }
         let at = &lock.path;
         match lock.pinned {
-            Some(_) => write!(f, ". `ekiden unpin {at}` lets it change again"),
+            Some(_) => write!(f, ". Run `ekiden unpin {at}` to allow changes"),
             None => write!(f, ". Ask {owner}, wait, or break the lock: `ekiden unlock {at} --break REASON`"),
         }
     }
 }
 
-/// Two apps that are found under one name.
+/// Two apps with the same Consul service name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SharedService {
-    /// The one that was put.
+    /// The app being changed.
     pub app: AppId,
-    /// The name.
+    /// The service name.
     pub service: String,
-    /// The one that has it as well.
+    /// The other app.
     pub other: AppId,
 }

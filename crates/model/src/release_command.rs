@@ -33,7 +33,8 @@ impl ReleaseCommand {
     /// Parses the release command in an app's labels.
     ///
     /// # Errors
-    /// The invalid label and what is wrong with it.
+    ///
+    /// Returns the invalid label and the error message.
     pub fn from_labels(labels: &BTreeMap<String, String>) -> Result<Option<Self>, (&'static str, &'static str)> {
         match (labels.get(RELEASE_COMMAND_LABEL), labels.get(RELEASE_EXEC_LABEL)) {
             (None, None) => Ok(None),

@@ -1,7 +1,7 @@
-//! Which instances would be better off on other nodes: the real plans, played on a copy of the cluster.
+//! Proposes instance moves that balance the cluster, using the real planner on a copy of the state.
 //!
-//! A node that comes back empty stays so until something new is launched. Who wants it filled before asks for this, looks
-//! at it, and has them move ([`Command::Move`]).
+//! A node that rejoins empty stays empty until something is launched. To fill it sooner, a user reviews this proposal
+//! and applies it with [`Command::Move`].
 
 use crate::apply::Bond;
 use crate::command::{Command, Principal};
@@ -15,66 +15,66 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// So many instances are moved by one order, those that gain most first; for more it is given again.
+/// Maximum moves per rebalance, best first. Repeat the rebalance for more.
 pub const MOVES_MAX: usize = 200;
 
-/// So many moves are tried at most: each takes some tenths of a millisecond.
+/// Maximum moves to try. Each takes a fraction of a millisecond.
 const TRIES_MAX: usize = 2_000;
 
-/// What one instance's move takes, and more.
+/// More than enough plans for one move.
 const PLANS_MAX: usize = 50;
 
-/// Of so many apps it is said why they stay.
+/// Maximum number of apps listed as unable to move.
 const STAYS_MAX: usize = 50;
 
-/// What would become of a cluster in which instances went where they are better off.
+/// A rebalancing proposal.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rebalancing {
-    /// Who moves, in the order in which it is worth it.
+    /// The moves, most beneficial first.
     pub moves: Vec<Relocation>,
-    /// Of which apps instances would be better off elsewhere, and cannot go.
+    /// The apps that would benefit from moving but cannot.
     pub stays: BTreeMap<AppId, Why>,
 }
 
-/// An instance that is better off on another node.
+/// A proposed move.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Relocation {
-    /// Which one.
+    /// The instance.
     pub instance: InstanceId,
     /// Its app.
     pub app: AppId,
-    /// Where it is.
+    /// Its current node.
     pub from: NodeId,
-    /// Where its successor is placed, as the cluster is now.
+    /// The node that its replacement would get in the current state.
     pub to: NodeId,
-    /// What it gains.
+    /// The benefit.
     pub gain: Gain,
 }
 
 /// Why an app's instances stay on a full node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Why {
-    /// Something keeps them there.
+    /// The app cannot move.
     Bound(Bond),
-    /// The emptiest node does not take them, and why.
+    /// The least loaded node rejects them for this reason.
     Refused(NodeId, String),
 }
 
-/// Says which instances had best move, as of `now`.
+/// Proposes the moves that would balance the cluster.
 pub fn rebalance(state: &State, now: Moment) -> Rebalancing {
     let mut trial = Trial { state, rehearsal: Rehearsal::of(state, now), n_tries: 0, found: Rebalancing::default() };
-    // Who was told before is told anew.
+    // Clear earlier move requests.
     let _ = trial.rehearsal.ask(Principal::Leader, Command::Move { instances: Vec::new() });
-    // What has moved may have made room for others.
+    // Each pass may free capacity for further moves.
     while trial.look_through() {}
     let Rebalancing { moves, mut stays } = trial.found;
     stays.retain(|app, _| moves.iter().all(|it| it.app != *app));
     Rebalancing { moves, stays }
 }
 
-/// A copy of the cluster in which one instance after the other is moved.
+/// Simulates moves one at a time on a copy of the cluster.
 struct Trial<'a> {
-    /// The cluster itself.
+    /// The real state.
     state: &'a State,
     rehearsal: Rehearsal,
     n_tries: usize,
@@ -82,10 +82,10 @@ struct Trial<'a> {
 }
 
 impl Trial<'_> {
-    /// Has each node give what is better off elsewhere, always the fullest one; whether any did.
+    /// Makes one pass, always moving from the most loaded node. Returns whether anything moved.
     fn look_through(&mut self) -> bool {
         let n_before = self.found.moves.len();
-        // Nodes with nothing more to give, and apps that no other node is better for.
+        // Nodes with nothing left to move, and apps with no better node.
         let (mut done, mut content) = (BTreeSet::new(), BTreeSet::new());
         while self.n_tries < TRIES_MAX
             && self.found.moves.len() < MOVES_MAX
@@ -113,8 +113,7 @@ impl Trial<'_> {
         state.node(id).map(Arc::clone)
     }
 
-    /// One instance of each app on a node that may be better off elsewhere: first those of which most are together, then the
-    /// largest.
+    /// Returns one candidate per app on a node: colocated apps first, then the largest.
     fn candidates(&mut self, node: &Node, content: &BTreeSet<AppId>) -> Vec<Arc<Instance>> {
         let state = &self.rehearsal.state;
         let order = state.capacity.order();
@@ -123,7 +122,7 @@ impl Trial<'_> {
         for it in state.instances_on(node).filter(|it| it.is_wanted()) {
             let (n, last) = by_app.entry(&it.app).or_default();
             *n += 1;
-            // Of those that are there now: who was moved once is not moved again.
+            // Consider only real instances, so that none moves twice.
             *last = Some(it).filter(|it| self.state.instance(it.id).is_some()).or(*last);
         }
         let (mut candidates, mut bound) = (Vec::new(), Vec::new());
@@ -151,7 +150,7 @@ impl Trial<'_> {
         }
     }
 
-    /// Takes note of why the emptiest node does not take what is on a full one.
+    /// Records why the least loaded node rejects an instance from a full one.
     fn note_refusal(&mut self, it: &Instance) {
         let state = &self.rehearsal.state;
         let full = state.node(&it.node).filter(|it| is_full(state, it));
@@ -164,7 +163,7 @@ impl Trial<'_> {
         }
     }
 
-    /// Tells an instance to move, and looks what comes of it.
+    /// Simulates moving an instance.
     fn relocate(&mut self, it: &Instance) -> Option<Relocation> {
         self.n_tries += 1;
         let before = spot(&self.rehearsal.state, it)?;
@@ -175,7 +174,7 @@ impl Trial<'_> {
         if state.instance(it.id).is_some_and(|it| it.is_wanted()) {
             return None;
         }
-        // Who was launched last has its place.
+        // The newest instance is its replacement.
         let successor = state.instance(*state.app(&it.app)?.instances.get_max()?)?;
         let gain = Gain::of(before, spot(state, successor)?)?;
         let (app, from, to) = (it.app.clone(), it.node.clone(), successor.node.clone());
@@ -183,7 +182,7 @@ impl Trial<'_> {
     }
 }
 
-/// On how many nodes an app is.
+/// Returns the number of nodes that run an app.
 fn n_nodes(state: &State, app: &App) -> usize {
     let kinds = state.kinds(&app.id).filter(|it| it.2.is_wanted());
     kinds.flat_map(|it| it.1.places().keys()).collect::<BTreeSet<_>>().len()
@@ -194,12 +193,12 @@ fn spot(state: &State, instance: &Instance) -> Option<Spot> {
     Some(Spot { load: capacity::load(node), others: n_on(state, app, node.id()).saturating_sub(1) })
 }
 
-/// What an instance takes of its node.
+/// Returns an instance's share of its node's capacity.
 fn share(instance: &Instance, node: &Node) -> Load {
     capacity::share(&instance.resources, &node.description.capacity)
 }
 
-/// Whether a node is so much fuller than the emptiest one that a move may be worth it.
+/// Returns whether a node's load exceeds the lowest by enough to justify a move.
 fn is_full(state: &State, node: &Node) -> bool {
     let emptiest = state.capacity.order().get_min();
     emptiest.is_some_and(|(load, _)| capacity::load(node) >= load.saturating_add(MARGIN))

@@ -1,5 +1,5 @@
-//! What would become of a change: the real commands, plans and placements, on a copy of the state, with agents that do
-//! at once as they are told, and instances that serve as soon as they run.
+//! The dry-run engine. It runs the real commands, planner and placement on a copy of the state, with agents that
+//! respond instantly and instances that are healthy as soon as they run.
 
 use crate::command::{Applied, Command, Entry, Principal, Rejected, Step};
 use crate::event::Event;
@@ -11,35 +11,35 @@ use model::{AppId, End, EndKind, Goal, Health, Instance, InstanceId, Moment, Nod
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// More steps are not played: to place as many instances takes a second.
+/// Maximum steps per dry run. Placing this many instances takes about a second.
 const STEPS_MAX: usize = 50_000;
 
-/// A copy of a cluster in which a change is tried.
+/// A copy of the cluster on which to try a change.
 #[derive(Clone, Debug)]
 pub struct Rehearsal {
-    /// How it is by now.
+    /// The simulated state.
     pub state: State,
     agenda: Agenda,
     now: Moment,
-    /// The apps that it is about, with what happened to them: all others stay as they are.
+    /// The simulated apps and their tallies. Other apps' instances do not change.
     apps: BTreeMap<AppId, Tally>,
-    /// What ran before it began.
+    /// The instances that existed at the start.
     before: OrdMap<InstanceId, Arc<Instance>>,
 }
 
-/// What has happened to an app.
+/// The launches and stops of one app.
 #[derive(Clone, Debug, Default)]
 pub struct Tally {
-    /// So many instances were launched, by node.
+    /// The number of launches by node.
     pub launched: BTreeMap<NodeId, u32>,
-    /// So many were launched at once, at most.
+    /// The maximum number launched concurrently.
     pub at_once: u32,
-    /// Those that were told to end.
+    /// The instances that were stopped.
     pub stopped: BTreeSet<InstanceId>,
 }
 
 impl Rehearsal {
-    /// A copy of this cluster, as of `now`.
+    /// Copies the state, starting at `now`.
     pub fn of(state: &State, now: Moment) -> Self {
         let now = now.max(state.moment());
         Self {
@@ -51,25 +51,26 @@ impl Rehearsal {
         }
     }
 
-    /// By the cluster's own time.
+    /// Returns the simulated cluster time.
     pub const fn now(&self) -> Moment {
         self.now
     }
 
-    /// Has the agents of an app's instances obey, although no deployment is about it.
+    /// Simulates an app's agents even if no deployment changes it.
     pub fn follow(&mut self, app: AppId) {
         self.apps.entry(app).or_default();
     }
 
-    /// What has happened to an app.
+    /// Returns an app's launches and stops.
     pub fn tally(&self, app: &AppId) -> Tally {
         self.apps.get(app).cloned().unwrap_or_default()
     }
 
-    /// Applies a command, as if it were asked for now.
+    /// Applies a command.
     ///
     /// # Errors
-    /// The cluster's refusal.
+    ///
+    /// Fails if the cluster rejects it.
     pub fn ask(&mut self, principal: Principal, command: Command) -> Result<Applied, Rejected> {
         let (index, time) = (self.state.index() + 1, self.state.time().plus_ms(1));
         let applied = self.state.apply(Entry { index, time, moment: self.now, principal, command })?;
@@ -96,18 +97,18 @@ impl Rehearsal {
             }
         }
         self.agenda.note(&self.state, &applied.events);
-        // That an environment ends or sleeps some day is no part of it.
+        // Future expiries and suspensions are not part of the change.
         self.agenda.forget_expiries();
         Ok(applied)
     }
 
-    /// Goes on until nothing more happens by itself; whether it would go on after so many plans. Where something waits
-    /// for its time to come, that time has come; but not that of a deployment without progress, which nothing would help.
+    /// Runs until nothing is left to do, skipping ahead to timers, and stops at a deployment's progress deadline.
+    /// Returns `true` if it hit a limit first.
     pub fn run(&mut self, plans_max: usize) -> bool {
         let mut n_steps = 0;
         for _ in 0..plans_max {
             let mut steps = plan(&self.state, &mut self.agenda, self.now).steps;
-            // What jobs do another day changes nothing of this.
+            // Future job runs are not part of the change.
             let is_later = |it: &Step| matches!(it, Step::Tick { .. } | Step::Stop { reason: StopReason::Overdue, .. });
             steps.retain(|it| !is_later(it));
             if steps.iter().any(|it| matches!(it, Step::Expire { .. })) {
@@ -130,13 +131,13 @@ impl Rehearsal {
         true
     }
 
-    /// An app's instances are gone, whatever became of them.
+    /// Reports all of an app's instances as removed.
     pub fn clear(&mut self, app: &AppId) {
         let gone = self.state.app(app).map(|it| it.instances.iter().copied().collect::<Vec<_>>()).unwrap_or_default();
         self.report(gone.into_iter().map(|it| (it, Seen::Removed)).collect());
     }
 
-    /// Agents do as they are told; whether there was anything to do.
+    /// Simulates the agents. Returns whether anything changed.
     fn obey(&mut self) -> bool {
         let apps = self.apps.keys().filter_map(|it| self.state.app(it));
         let instances = apps.flat_map(|it| self.state.instances_of(it));
@@ -144,7 +145,7 @@ impl Rehearsal {
         self.report(news)
     }
 
-    /// What an agent sees of an instance, where that is new.
+    /// Returns the next state that an agent would report for an instance, if any.
     fn news_of(&self, instance: &Instance) -> Option<Seen> {
         if instance.goal != Goal::Run || instance.has_ended() {
             return Some(Seen::Removed);

@@ -1,9 +1,9 @@
-//! Compares what is wanted with what is, and says what to do next.
+//! The planner: compares desired with observed state and produces the next steps.
 //!
-//! The leader keeps an [`Agenda`] of the apps that something happened to; [`plan`] works through it, app by app:
-//! [`rollout::decide`] says how many and which, [`place`](crate::scheduling::place::place) says where. Nothing that did not change
-//! is looked at, so the cost of a plan does not grow with the cluster. The agenda is soft: a new leader starts with
-//! every app on it, and there is nothing else to recover.
+//! The leader keeps an [`Agenda`] of changed apps, and [`plan`] processes them one by one. [`rollout::decide`] chooses
+//! what to launch and stop, and [`place`](crate::scheduling::place::place) chooses where. Unchanged apps are not visited, so
+//! planning cost does not grow with the cluster. The queue is soft state: a new leader simply starts with every app in
+//! it.
 
 use crate::command::Step;
 use crate::event::Event;
@@ -20,56 +20,55 @@ use model::{
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// A plan has no more steps than this, so that applying one takes some milliseconds; the rest follows in the next plan.
+/// Maximum steps per plan, so that applying one takes only milliseconds. The rest go in the next plan.
 pub const MAX_STEPS: usize = 5_000;
 
-/// In the log a plan has at most so many bytes, and one step: three quarters of what members take for one command.
+/// A plan's encoded size may exceed this by at most one step. It is three quarters of the command size limit.
 pub const MAX_BYTES: usize = 768 * 1024;
 
-/// The longest name of a node.
 const NODE_NAME_BYTES: usize = 253;
 
-/// A plan says of no more apps why they find no place: every node is asked for each.
+/// Maximum placement failures explained per plan, since each one evaluates every node.
 const DECLINES_MAX: usize = 20;
 
-/// A deployment whose expiry was planned is looked at again after so long.
+/// Delay before checking that a planned expiry took effect.
 const EXPIRE_AGAIN_MS: u64 = 1_000;
 
-/// Which apps to look at, and when.
+/// The apps to plan, and the timers that trigger planning.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Agenda {
     due: BTreeSet<AppId>,
-    /// When to look at an app if nothing happens till then. The earliest time is enough: who looks, looks at all of it.
+    /// When to revisit each app. The earliest time suffices, because a visit covers the whole app.
     timers: Timers<AppId>,
-    /// Apps that miss room: looked at again when there may be more.
+    /// Apps that lack capacity. They are revisited when capacity may have been freed.
     waiting: BTreeSet<AppId>,
-    /// When to look whether a deployment has made progress.
+    /// Deployment progress deadlines.
     deadlines: Timers<DeploymentId>,
-    /// When a closed node opens by itself.
+    /// Cordon expiries.
     cordons: Timers<NodeId>,
-    /// When a lock's time is over.
+    /// Lock expiries.
     locks: Timers<LockId>,
-    /// When an environment's time is over.
+    /// Environment expiries, notices and suspensions.
     environments: Timers<PathId>,
-    /// When a retained volume expires.
+    /// Retained volume expiries.
     volumes: Timers<InstanceId>,
-    /// Who was replaced lately while many failed at once.
+    /// Throttles replacements when many instances fail at once.
     relief: Relief,
 }
 
-/// The earliest time at which each of some is to be looked at.
+/// The earliest deadline for each key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Timers<T: Ord> {
     queue: BTreeSet<(Moment, T)>,
     times: BTreeMap<T, Moment>,
 }
 
-/// What to do next. Empty when nothing is left to do.
+/// The next steps to execute. Empty if there is no work.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
     /// The steps, in order.
     pub steps: Vec<Step>,
-    /// The apps that have steps: have them looked at again by [`Agenda::look_again`], whatever becomes of the steps.
+    /// The apps with steps. Pass them to [`Agenda::look_again`] whether or not the steps succeed.
     pub apps: Vec<AppId>,
 }
 
@@ -98,7 +97,7 @@ impl<T: Ord + Clone> Timers<T> {
         self.queue.first().map(|(at, _)| *at)
     }
 
-    /// One whose time has come.
+    /// Removes and returns a key that is due.
     fn take(&mut self, now: Moment) -> Option<T> {
         self.next().filter(|it| *it <= now)?;
         let (_, what) = self.queue.pop_first()?;
@@ -118,7 +117,7 @@ impl<T: Ord + Clone> FromIterator<(Moment, T)> for Timers<T> {
 }
 
 impl Agenda {
-    /// Every app: where a new leader starts.
+    /// Returns a queue with every app and timer, for a new leader.
     pub fn everything(state: &State) -> Self {
         let deadlines = state.active_deployments().filter_map(|it| Some((it.due()?, it.id)));
         let locks = state.locks.values().filter_map(|it| Some((it.until?, it.id)));
@@ -135,7 +134,7 @@ impl Agenda {
         }
     }
 
-    /// Puts one app on it.
+    /// Queues an app.
     pub fn add(&mut self, app: AppId) {
         self.due.insert(app);
     }
@@ -146,19 +145,19 @@ impl Agenda {
         self.volumes = Timers::default();
     }
 
-    /// Puts one app on it for later.
+    /// Queues an app for time `at`.
     pub fn look_again(&mut self, app: AppId, at: Moment) {
         self.timers.set(at, app);
     }
 
-    /// How many times it keeps, at which to look at something: no more than there are apps, deployments under way, locks,
-    /// environments, closed nodes and retained volumes.
+    /// Returns the number of timers: at most one per app, active deployment, lock, environment, cordon and retained
+    /// volume.
     pub fn n_timers(&self) -> usize {
         let others = self.cordons.queue.len() + self.environments.queue.len() + self.volumes.queue.len();
         self.timers.queue.len() + self.deadlines.queue.len() + self.locks.queue.len() + others
     }
 
-    /// Puts on it what these events touch. `state` is the state after them.
+    /// Queues the work that these events cause. `state` is the state after them.
     pub fn note(&mut self, state: &State, events: &[Event]) {
         for event in events {
             match event {
@@ -169,14 +168,14 @@ impl Agenda {
                     for predecessor in deployment.predecessors.iter().filter_map(|it| state.deployment(*it)) {
                         self.set_deadline(predecessor);
                     }
-                    // What is changed wakes, and sleeps again by itself.
+                    // A change resumes an environment and restarts its idle timer.
                     for app in deployment.changes.keys() {
                         self.look_at_environment(state.environment_of(&PathId::from(app)));
                     }
                 }
                 Event::DeploymentEnded { deployment } => {
                     self.deadlines.drop(&deployment.id);
-                    // What was on its way out with an environment may have come back.
+                    // Apps that were being removed with an environment may have been restored.
                     for app in deployment.changes.keys() {
                         let environment = state.environment_of(&PathId::from(app));
                         self.look_at_environment(environment.filter(|it| !it.holds(state.moment())));
@@ -247,13 +246,13 @@ impl Agenda {
         !self.due.is_empty() || self.next_wake().is_some_and(|it| it <= now)
     }
 
-    /// When to look again if nothing happens.
+    /// Returns the time of the next timer.
     pub fn next_wake(&self) -> Option<Moment> {
         let all = [self.timers.next(), self.deadlines.next(), self.locks.next(), self.cordons.next()];
         all.into_iter().chain([self.environments.next(), self.volumes.next()]).flatten().min()
     }
 
-    /// Whether something waits for its time to come.
+    /// Returns whether any timer or deployment deadline is pending.
     pub fn awaits_time(&self, state: &State) -> bool {
         self.timers.next().is_some()
             || self.locks.next().is_some()
@@ -263,7 +262,7 @@ impl Agenda {
             || state.active_deployments().any(|it| it.due().is_some())
     }
 
-    /// The deployments that have made no progress until their deadlines.
+    /// Plans the failure of deployments past their progress deadline.
     fn expired(&mut self, state: &State, now: Moment, steps: &mut Steps) {
         while steps.have_room()
             && let Some(id) = self.deadlines.take(now)
@@ -275,12 +274,12 @@ impl Agenda {
                 continue;
             }
             steps.push(Step::Expire { deployment: id, reason: explain::overdue(state, deployment, now) });
-            // Whatever becomes of the step: one that was lost is made again.
+            // Check again in case the step is lost.
             self.deadlines.set(now.plus_ms(EXPIRE_AGAIN_MS), id);
         }
     }
 
-    /// The locks whose time is over.
+    /// Plans the release of expired locks.
     fn unlocked(&mut self, state: &State, now: Moment, steps: &mut Steps) {
         while steps.have_room()
             && let Some(id) = self.locks.take(now)
@@ -289,12 +288,12 @@ impl Agenda {
             if until <= now {
                 steps.push(Step::Unlock { lock: id });
             }
-            // It was extended; or the step may be lost, and is made again.
+            // Check again in case the lock was extended or the step is lost.
             self.locks.set(until.max(now.plus_ms(EXPIRE_AGAIN_MS)), id);
         }
     }
 
-    /// The environments whose time has come: to end, to have that announced, or to sleep.
+    /// Plans the expiries, notices and suspensions of environments that are due.
     fn over(&mut self, state: &State, now: Moment, steps: &mut Steps) {
         while steps.have_room()
             && let Some(path) = self.environments.take(now)
@@ -302,13 +301,13 @@ impl Agenda {
             let Some(environment) = state.environment(&path) else { continue };
             let Some(due) = environment.due() else { continue };
             if due <= now {
-                // The last app takes the rest with it.
+                // Removing its last app cleans up the rest.
                 if !environment.holds(now) && state.is_leaving(environment) {
                     continue;
                 }
                 steps.push(Step::EndEnvironment { path: path.clone() });
             }
-            // It was put off; or the step may be lost, and is made again.
+            // Check again in case it was postponed or the step is lost.
             self.environments.set(due.max(now.plus_ms(EXPIRE_AGAIN_MS)), path);
         }
     }
@@ -333,7 +332,7 @@ impl Agenda {
         }
     }
 
-    /// The closed nodes whose time is over.
+    /// Plans the removal of expired cordons.
     fn uncordoned(&mut self, state: &State, now: Moment, steps: &mut Steps) {
         while steps.have_room()
             && let Some(node) = self.cordons.take(now)
@@ -342,7 +341,7 @@ impl Agenda {
             if until <= now {
                 steps.push(Step::Uncordon { node: node.clone() });
             }
-            // It was closed for longer; or the step may be lost, and is made again.
+            // Check again in case the cordon was extended or the step is lost.
             self.cordons.set(until.max(now.plus_ms(EXPIRE_AGAIN_MS)), node);
         }
     }
@@ -371,7 +370,7 @@ impl Agenda {
     }
 }
 
-/// The steps of a plan, as many as one entry of the log may have.
+/// The steps of a plan, bounded to fit in one log entry.
 #[derive(Default)]
 struct Steps {
     all: Vec<Step>,
@@ -388,7 +387,7 @@ impl Steps {
         self.all.len() < MAX_STEPS && self.bytes < MAX_BYTES
     }
 
-    /// How many instances of the app may be placed, each perhaps with another one to end for it: one at least.
+    /// Returns how many launches still fit, each with a matching stop. Always at least one.
     fn launches_left(&self, app: &App) -> u32 {
         let n_ports = app.aim().map_or(0, |it| it.n_host_ports());
         let texts = NODE_NAME_BYTES + app.id.as_str().len() + n_ports * Step::PORT_BYTES;
@@ -398,7 +397,7 @@ impl Steps {
     }
 }
 
-/// The next steps for the apps on the agenda, as of `now`.
+/// Plans the next steps for the queued apps.
 pub fn plan(state: &State, agenda: &mut Agenda, now: Moment) -> Plan {
     let (mut steps, mut apps) = (Steps::default(), Vec::new());
     agenda.expired(state, now, &mut steps);
@@ -413,7 +412,7 @@ pub fn plan(state: &State, agenda: &mut Agenda, now: Moment) -> Plan {
     {
         let Some(app) = state.app(&id) else { continue };
         let mut decision = rollout::decide(state, app, now);
-        // An update says itself how many go at a time.
+        // A rolling update has its own limits.
         if !app.is_turning() {
             let held = agenda.relief.hold(state, &mut wards, &decision.stop, now);
             if !held.is_empty() {
@@ -451,7 +450,7 @@ pub fn plan(state: &State, agenda: &mut Agenda, now: Moment) -> Plan {
             steps.push(Step::Stop { instance: *instance, reason: StopReason::Lost });
         }
         if !decision.moves.is_empty() {
-            // Tried only: the successors are launched when these have gone.
+            // Only check that they fit. The replacements launch after these have stopped.
             let places = place::place(state, &mut room.clone(), app, decision.moves.len() as u32, now).len();
             if places < decision.moves.len() {
                 agenda.waiting.insert(id.clone());
@@ -466,7 +465,7 @@ pub fn plan(state: &State, agenda: &mut Agenda, now: Moment) -> Plan {
                 agenda.look_again(id.clone(), at);
             }
             if placed.is_empty() && !app.standing.declined && state.level() >= DECLINES {
-                // What this plan has placed may be why: the next one sees it.
+                // This plan's own placements may be the cause, so let the next plan explain it.
                 if has_placed || n_declined >= DECLINES_MAX {
                     apps.push(id.clone());
                 } else if let Some(reason) = explain::declined(state, app, now) {
@@ -491,13 +490,13 @@ pub fn plan(state: &State, agenda: &mut Agenda, now: Moment) -> Plan {
             }
             steps.push(Step::Follow { instance, version });
         }
-        // One that is paused takes note of nothing: how far it is is looked at again when it goes on.
+        // A paused deployment records no progress. It is reevaluated when it resumes.
         let deployment = app.deployment.and_then(|it| state.deployment(it)).filter(|it| it.paused.is_none());
         if let Some(deployment) = deployment {
             if let Some(closeness) = closeness {
                 steps.push(Step::Progress { deployment: deployment.id, app: id.clone(), closeness });
             }
-            // What another deployment had begun may be done before its turn in this one has come.
+            // An inherited change may finish before its step in this deployment begins.
             if settle && deployment.is_turn_of(&id) {
                 steps.push(Step::Settle { deployment: deployment.id, app: id.clone() });
             }

@@ -1,7 +1,7 @@
 //! Adoption: turns running orphans back into instances of their app without restarting them.
 //!
 //! Their definition becomes the app's definition unless the app has a newer one. A cluster restored from an older
-//! backup thus catches up with what is actually running.
+//! backup thus catches up with the running containers.
 
 use crate::apply::Changing;
 use crate::apply::deployments::deploy::{Target, Targets};
