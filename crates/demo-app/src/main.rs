@@ -219,7 +219,7 @@ fn stop_on_signal(ignore_term: bool, in_flight: Arc<AtomicUsize>) -> io::Result<
     thread::spawn(move || {
         for signal in signals.forever() {
             if signal == SIGTERM && ignore_term {
-                println!("SIGTERM ignored, as told");
+                println!("SIGTERM ignored, as requested");
                 continue;
             }
             println!("stopping");

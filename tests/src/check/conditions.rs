@@ -11,7 +11,7 @@ pub(super) struct Conditions;
 
 impl Check for Conditions {
     fn name(&self) -> &'static str {
-        "conditions"
+        "preconditions"
     }
 
     fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {

@@ -12,7 +12,7 @@ const OPENED_WITHIN_MS: u64 = 5_000;
 
 impl Check for Doors {
     fn name(&self) -> &'static str {
-        "doors"
+        "cordons"
     }
 
     fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {

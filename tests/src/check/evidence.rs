@@ -17,7 +17,7 @@ pub(super) struct Evidence {
 
 impl Check for Evidence {
     fn name(&self) -> &'static str {
-        "evidence"
+        "diagnostics"
     }
 
     fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {

@@ -31,7 +31,7 @@ const BY_CHANCE: u32 = 3;
 
 impl Check for Haste {
     fn name(&self) -> &'static str {
-        "haste"
+        "backoff"
     }
 
     fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {

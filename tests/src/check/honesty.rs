@@ -16,7 +16,7 @@ pub(super) struct Honesty {
 
 impl Check for Honesty {
     fn name(&self) -> &'static str {
-        "honesty"
+        "lifecycle"
     }
 
     fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {

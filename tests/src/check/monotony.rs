@@ -18,7 +18,7 @@ pub(super) struct Monotony {
 
 impl Check for Monotony {
     fn name(&self) -> &'static str {
-        "monotony"
+        "monotonicity"
     }
 
     fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {

@@ -13,7 +13,7 @@ pub(super) struct Once {
 
 impl Check for Once {
     fn name(&self) -> &'static str {
-        "once"
+        "idempotency"
     }
 
     fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {

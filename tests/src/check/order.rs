@@ -13,7 +13,7 @@ pub(super) struct Order {
 
 impl Check for Order {
     fn name(&self) -> &'static str {
-        "order"
+        "dependencies"
     }
 
     fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {

@@ -22,7 +22,7 @@ pub(super) struct Pace {
 
 impl Check for Pace {
     fn name(&self) -> &'static str {
-        "pace"
+        "update-limits"
     }
 
     fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {

@@ -16,7 +16,7 @@ pub(super) struct Restraint {
 
 impl Check for Restraint {
     fn name(&self) -> &'static str {
-        "restraint"
+        "breaker"
     }
 
     fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {

@@ -9,7 +9,7 @@ pub(super) struct Rules;
 
 impl Check for Rules {
     fn name(&self) -> &'static str {
-        "rules"
+        "constraints"
     }
 
     fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {

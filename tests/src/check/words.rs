@@ -11,7 +11,7 @@ pub(super) struct Words;
 
 impl Check for Words {
     fn name(&self) -> &'static str {
-        "words"
+        "status"
     }
 
     fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {

@@ -232,7 +232,7 @@ impl World {
         let Some(life) = &mut seat.life else { return };
         let now = life.member.moment(clocks);
         let Some(asked) = life.tickets.remove(&ticket) else {
-            return self.checks.fail("honesty", format!("server {id} responded to {ticket:?} twice"));
+            return self.checks.fail("lifecycle", format!("server {id} responded to {ticket:?} twice"));
         };
         match asked {
             Asked::Client { client, name } => {

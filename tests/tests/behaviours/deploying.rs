@@ -153,7 +153,7 @@ mod app_deploy_integration_test {
         assert_eq!((&a["tasksUnhealthy"], &a["deployments"][0]["id"]), (&json!(1), &json!(id)));
     }
 
-    /// Better: A deployment that makes no progress until its deadline fails and reports what it was waiting for. In
+    /// Differs: A deployment that makes no progress until its deadline fails and reports what it was waiting for. In
     /// Marathon it runs forever.
     #[test]
     fn an_unhealthy_app_fails_to_deploy_because_health_checks_takes_too_long_to_pass() {
@@ -218,7 +218,7 @@ mod app_deploy_integration_test {
         assert_eq!(world.get("/v2/apps/a/versions"), json!({ "versions": [world.app("/a")["version"]] }));
     }
 
-    /// Better: Versions are listed newest first. Marathon does not define an order.
+    /// Differs: Versions are listed newest first. Marathon does not define an order.
     #[test]
     fn correctly_version_apps_on_update() {
         let world = World::new();
@@ -317,7 +317,7 @@ mod app_deploy_integration_test {
         assert!(!world.is_deploying());
     }
 
-    /// Better: A rollback reverts only what the deployment changed, and keeps instances that still run the old version.
+    /// Differs: A rollback reverts only what the deployment changed, and keeps instances that still run the old version.
     #[test]
     fn manage_yet_another_deployment_rollback() {
         let world = World::new();

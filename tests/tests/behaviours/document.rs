@@ -1,4 +1,4 @@
-//! Keeps the generated part of `docs/behaviours.md` in sync with the tests in this directory.
+//! Keeps the generated part of `docs/development/behaviours.md` in sync with the tests in this directory.
 
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
@@ -26,7 +26,7 @@ fn document_is_up_to_date() {
     let suites = suites();
     let n: usize = suites.iter().map(|it| it.behaviours.len()).sum();
     assert!(n >= AT_LEAST, "only {n} behaviours are mirrored");
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/behaviours.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/development/behaviours.md");
     let document = std::fs::read_to_string(&path).unwrap();
     let (before, rest) = document.split_once(BEGIN).expect("the document has a begin marker");
     let (_, after) = rest.split_once(END).expect("the document has an end marker");
@@ -34,14 +34,14 @@ fn document_is_up_to_date() {
     if std::env::var_os("UPDATE_EXPECT").is_some() {
         std::fs::write(&path, expected).unwrap();
     } else {
-        assert!(document == expected, "docs/behaviours.md is out of date; rerun with UPDATE_EXPECT=1");
+        assert!(document == expected, "docs/development/behaviours.md is out of date; rerun with UPDATE_EXPECT=1");
     }
 }
 
 #[test]
 fn parses_suites_and_behaviours_from_source() {
     let mut suites = Vec::new();
-    let source = "//! X.\n\nmod a_b_test {\n    /// Better: more.\n    #[test]\n    fn it_is_so() {}\n\n    fn helper() {}\n\n    #[test]\n    fn and_so() {}\n}\n";
+    let source = "//! X.\n\nmod a_b_test {\n    /// Differs: more.\n    #[test]\n    fn it_is_so() {}\n\n    fn helper() {}\n\n    #[test]\n    fn and_so() {}\n}\n";
     read(source, &mut suites);
     assert_eq!(suites.len(), 1);
     let text = list(&suites);
@@ -74,7 +74,7 @@ fn read(source: &str, suites: &mut Vec<Suite>) {
             let there = suites.iter().position(|it: &Suite| it.name == name);
             let suite = there.map_or_else(|| Suite { name, behaviours: Vec::new() }, |n| suites.remove(n));
             suites.push(suite);
-        } else if let Some(text) = line.strip_prefix("    /// Better: ") {
+        } else if let Some(text) = line.strip_prefix("    /// Differs: ") {
             better = Some(text.to_owned());
         } else if let Some(text) = line.strip_prefix("    /// ") {
             better = better.map(|it| format!("{it} {text}"));

@@ -56,7 +56,7 @@ mod root_group_test {
         assert!(["/test", "/test/foo", "/test/foo/one"].iter().all(|it| world.has_group(it)));
     }
 
-    /// Better: An explicitly created group is never replaced silently. Remove it first.
+    /// Differs: An explicitly created group is never replaced silently. Remove it first.
     #[test]
     fn can_replace_a_group_without_apps_by_an_app_definition() {
         let world = World::new();

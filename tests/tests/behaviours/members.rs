@@ -14,7 +14,7 @@ mod events_integration_test {
         assert_eq!(told, ["deployment_info", "deployment_success", "deployment_info", "deployment_success"]);
     }
 
-    /// Better: Plans contain placeholders for `original` and `target`, which some clients require, instead of the root
+    /// Differs: Plans contain placeholders for `original` and `target`, which some clients require, instead of the root
     /// group with all its apps.
     #[test]
     fn always_receive_only_small_events() {
@@ -81,7 +81,7 @@ mod forward_to_leader_integration_test {
         assert!(!was_passed_on(&answer));
     }
 
-    /// Better: Every server responds to a ping itself, so you can monitor each one even without a leader.
+    /// Differs: Every server responds to a ping itself, so you can monitor each one even without a leader.
     #[test]
     fn forward_ping() {
         let world = World::new();
@@ -94,7 +94,7 @@ mod forward_to_leader_integration_test {
         assert!(was_passed_on(&answer), "other requests are forwarded");
     }
 
-    /// Better: An unknown path returns 404. Marathon's 500 makes clients fail over to another server.
+    /// Differs: An unknown path returns 404. Marathon's 500 makes clients fail over to another server.
     #[test]
     fn direct_404() {
         let answer = World::new().ask("GET /none", Value::Null);
@@ -110,7 +110,7 @@ mod forward_to_leader_integration_test {
         assert_eq!(answer.header("x-marathon-leader"), format!("http://{}", two.address));
     }
 
-    /// Better: A temporary failure returns 503 with the reason and a `Retry-After` header.
+    /// Differs: A temporary failure returns 503 with the reason and a `Retry-After` header.
     #[test]
     fn direct_internal_server_error() {
         let world = World::new();
@@ -207,7 +207,7 @@ mod info_integration_test {
         assert_eq!(info["http_config"]["http_port"], 8080);
     }
 
-    /// Better: Ekiden does not use ZooKeeper, so there are no credentials to show.
+    /// Differs: Ekiden does not use ZooKeeper, so there are no credentials to show.
     #[test]
     fn v2_info_doesnt_include_the_zk_credentials() {
         let info = World::new().get("/v2/info");
@@ -218,7 +218,7 @@ mod info_integration_test {
 mod info_resource_test {
     use crate::world::World;
 
-    /// Better: Ekiden does not use ZooKeeper, so there are no credentials to redact.
+    /// Differs: Ekiden does not use ZooKeeper, so there are no credentials to redact.
     #[test]
     fn zk_credentials_are_redacted() {
         let config = World::new().get("/v2/info")["zookeeper_config"].clone();

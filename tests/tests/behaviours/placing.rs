@@ -153,7 +153,7 @@ mod constraints_test {
         assert_eq!((racks.len(), most), (5, Some(2)));
     }
 
-    /// Better: A new rack is always used, so instances spread as evenly as possible. Marathon uses only the given
+    /// Differs: A new rack is always used, so instances spread as evenly as possible. Marathon uses only the given
     /// number of racks.
     #[test]
     fn reject_additional_racks_after_group_number_racks_are_placed() {

@@ -367,7 +367,7 @@ mod task_killing_integration_test {
         assert!(told.contains(&(json!("TASK_KILLING"), json!(task))), "{told:?}");
     }
 
-    /// Better: Every instance gets a new id, so no two containers ever share a name. Marathon reuses the instance id
+    /// Differs: Every instance gets a new id, so no two containers ever share a name. Marathon reuses the instance id
     /// and counts incarnations.
     #[test]
     fn killing_an_ephemeral_task_without_wipe_or_scale_causes_a_new_task_to_be_restarted_with_a_higher_incarnation_count()

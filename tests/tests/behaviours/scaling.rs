@@ -49,7 +49,7 @@ mod scaling_proposition_test {
         assert_eq!(world.get("/v2/queue")["queue"], json!([]));
     }
 
-    /// Better: A negative instance count is rejected instead of treated as zero.
+    /// Differs: A negative instance count is rejected instead of treated as zero.
     #[test]
     fn given_no_tasks_and_negative_scaleto_lead_to_scalingproposition_none() {
         let world = World::new();

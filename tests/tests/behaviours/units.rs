@@ -62,7 +62,7 @@ mod path_id_test {
         assert_eq!((inside("/a/b", "c"), inside("/", "c")), ("/a/b/c".to_owned(), "/c".to_owned()));
     }
 
-    /// Better: An app has one DNS name, in Consul, and it never exceeds the DNS label length limit.
+    /// Differs: An app has one DNS name, in Consul, and it never exceeds the DNS label length limit.
     #[test]
     fn convert_to_a_hostname() {
         let world = World::new();

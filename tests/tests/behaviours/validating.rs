@@ -349,7 +349,7 @@ mod app_definition_test {
         assert_eq!(check(&json!({}), json!({ "portDefinitions": [{ "port": 0 }] }))["portIndex"], 0);
     }
 
-    /// Better: A health check that needs a port is rejected if the app has none. Marathon accepts it, and it then
+    /// Differs: A health check that needs a port is rejected if the app has none. Marathon accepts it, and it then
     /// always fails.
     #[test]
     fn reading_appdefinition_does_not_add_portindex_to_a_marathon_http_health_check_if_the_app_doesnt_have_ports() {
@@ -362,7 +362,7 @@ mod app_definition_test {
         assert_eq!(check(&json!({}), mapped(&json!([{ "containerPort": 1 }])))["portIndex"], 0);
     }
 
-    /// Better: A health check that needs a port is rejected if the app has none. Marathon accepts it, and it then
+    /// Differs: A health check that needs a port is rejected if the app has none. Marathon accepts it, and it then
     /// always fails.
     #[test]
     fn reading_appdefinition_does_not_add_portindex_to_a_marathon_http_health_check_if_it_has_no_ports_nor_portmappings()
@@ -373,7 +373,7 @@ mod app_definition_test {
         assert!(read(fields)["healthChecks"][0].get("portIndex").is_none(), "a check with a port number needs no index");
     }
 
-    /// Better: A health check that needs a port is rejected if the app has none. Marathon accepts it, and it then
+    /// Differs: A health check that needs a port is rejected if the app has none. Marathon accepts it, and it then
     /// always fails.
     #[test]
     fn reading_appdefinition_does_not_add_portindex_to_a_mesos_http_health_check_if_the_app_doesnt_have_ports() {
@@ -409,7 +409,7 @@ mod app_definition_test {
         world.tasks("/a") != before
     }
 
-    /// Better: Only changes to the container replace running instances. Labels, constraints, checks and strategies are
+    /// Differs: Only changes to the container replace running instances. Labels, constraints, checks and strategies are
     /// updated in place.
     #[test]
     fn isupgrade() {

@@ -20,7 +20,8 @@ const HOW: &str = "Each system runs three servers on loopback, with default sett
          the previous one. There are no nodes, so nothing launches, but the leader still attempts \
          placement.\n*etcd*: acknowledged `Put` of 256 bytes over gRPC, one key per client.\nBoth clients are \
          minimal implementations that share one thread; the table includes their CPU time. Each ratio is the median \
-         of the per-round ratios.";
+         of the per-round ratios.\n\
+         The [design notes](../explanation/design/raft-and-storage.md#where-the-time-goes) have a profile.";
 
 const CLIENTS: [usize; 4] = [1, 16, 64, 256];
 const N_ROUNDS: usize = 3;

@@ -1,4 +1,4 @@
-//! `make bench`: runs the benchmarks, prints the results and writes them to `docs/benchmarks.md`.
+//! `make bench`: runs the benchmarks, prints the results and writes them to `docs/reference/benchmarks.md`.
 //!
 //! ```text
 //! bench [--quick] [SECTION...]
@@ -137,7 +137,7 @@ async fn run(wanted: &[String], quick: bool) -> Result<()> {
     }
     let scratch = Scratch::take()?;
     let scale = if quick { &QUICK } else { &FULL };
-    let document = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/benchmarks.md");
+    let document = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/benchmarks.md");
     let disk = scratch.fresh("disk")?;
     let head = machine::head(&disk);
     let titles = SECTIONS.map(|(_, title)| title);

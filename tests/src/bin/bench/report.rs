@@ -1,4 +1,4 @@
-//! Formats benchmark results for the terminal and for `docs/benchmarks.md`.
+//! Formats benchmark results for the terminal and for `docs/reference/benchmarks.md`.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -140,7 +140,7 @@ impl Section {
     }
 
     fn figures(&self) -> String {
-        let mut text = "| measurement | result | target | |\n|---|---|---|---|\n".to_owned();
+        let mut text = "| Metric | Result | Target | |\n|---|---|---|---|\n".to_owned();
         for row in &self.rows {
             let _ = writeln!(text, "| {} |", row.cells().join(" | "));
         }
