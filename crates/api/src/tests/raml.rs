@@ -1,14 +1,14 @@
-//! What is printed has the types that Marathon documents: no field of a wrong type, none that it does not know, no
-//! `null`. Every answer that a test gets goes through here.
+//! Checks responses against Marathon's documented types: no wrong types, unknown fields or `null`. Every response in
+//! these tests passes through this check.
 
 use crate::router::routes::{self, Endpoint};
 use http::Method;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// Marathon's types, as far as they are printed. `name:kind` is always there, `name?:kind` may be absent. A kind is
-/// `text`, `path`, `time`, `int`, `num`, `bool`, the name of a type, `[kind]`, `{kind}` for a map of any names, or
-/// several with `|` between; `+` says that it is left out where it is empty.
+/// The Marathon types that Ekiden returns. `name:kind` is required and `name?:kind` is optional. A kind is `text`,
+/// `path`, `time`, `int`, `num`, `bool`, a type name, `[kind]`, `{kind}` for a map, or alternatives separated by `|`. A
+/// trailing `+` means that the field is omitted when empty.
 const TYPES: &[(&str, &str)] = &[
     (
         "App",
@@ -21,7 +21,7 @@ const TYPES: &[(&str, &str)] = &[
          secrets?:{SecretDef}+ taskKillGracePeriodSeconds?:int tty?:bool unreachableStrategy:text|UnreachableEnabled \
          upgradeStrategy:UpgradeStrategy user?:text version:time versionInfo?:VersionInfo",
     ),
-    // `taskStats` is its documented name; 1.11 prints `tasksStats`.
+    // `taskStats` is the documented name; Marathon 1.11 returns `tasksStats`.
     (
         "AppInfo",
         "App tasksStaged?:int tasksRunning?:int tasksHealthy?:int tasksUnhealthy?:int deployments?:[Identifiable] \
@@ -105,7 +105,7 @@ const TYPES: &[(&str, &str)] = &[
         "id:text steps:[DeploymentStep] version:time affectedApps:[path] affectedPods:[path] \
          currentActions:[DeploymentActionInfo] currentStep:int totalSteps:int",
     ),
-    // `role` is a field that a client of Marathon's Python library fails on: it is left out.
+    // `role` is omitted, because Marathon's Python client fails on it.
     (
         "QueueItem",
         "app?:App pod?:any count:int delay:QueueDelay since:time processedOffersSummary:ProcessedOffersSummary \
@@ -132,7 +132,7 @@ const TYPES: &[(&str, &str)] = &[
     ("Queue", "queue:[QueueItem]"),
 ];
 
-/// The type of an endpoint's answer; nothing for those of other kinds.
+/// Returns an endpoint's response type, or `None` if it is not checked.
 fn type_of(endpoint: Endpoint) -> Option<&'static str> {
     Some(match endpoint {
         Endpoint::AppCreate => "AppInfo",
@@ -164,7 +164,7 @@ fn type_of(endpoint: Endpoint) -> Option<&'static str> {
     })
 }
 
-/// Panics where an answer's body is not of the type that its request has.
+/// Panics if a response body does not match its endpoint's type.
 pub(super) fn check_answer(line: &str, status: u16, body: &str) {
     let (method, uri) = line.split_once(' ').unwrap();
     let path = uri.split('?').next().unwrap();
@@ -190,11 +190,11 @@ fn check(kind: &str, value: &Value, at: &str) -> Result<(), String> {
     }
     let inner = |open: char, close: char| kind.strip_prefix(open).and_then(|it| it.strip_suffix(close));
     if let Some(inner) = inner('[', ']') {
-        let items = value.as_array().ok_or_else(|| format!("{at} is no array"))?;
+        let items = value.as_array().ok_or_else(|| format!("{at} is not an array"))?;
         return items.iter().enumerate().try_for_each(|(n, it)| check(inner, it, &format!("{at}[{n}]")));
     }
     if let Some(inner) = inner('{', '}') {
-        let fields = value.as_object().ok_or_else(|| format!("{at} is no object"))?;
+        let fields = value.as_object().ok_or_else(|| format!("{at} is not an object"))?;
         return fields.iter().try_for_each(|(name, it)| check(inner, it, &format!("{at}/{name}")));
     }
     if kind.contains('|') {
@@ -219,7 +219,7 @@ fn check_fields(name: &str, value: &Value, at: &str) -> Result<(), String> {
     if definition.split_whitespace().count() == 1 && !definition.contains(':') {
         return check(definition, value, at);
     }
-    let object = value.as_object().ok_or_else(|| format!("{at} is no {name}"))?;
+    let object = value.as_object().ok_or_else(|| format!("{at} is not a {name}"))?;
     let known = fields(name);
     for (field, (kind, optional)) in &known {
         match object.get(*field) {
@@ -234,7 +234,7 @@ fn check_fields(name: &str, value: &Value, at: &str) -> Result<(), String> {
     }
 }
 
-/// The fields of a type and of the one that it extends.
+/// Returns the fields of a type, including inherited ones.
 fn fields(name: &str) -> BTreeMap<&'static str, (&'static str, bool)> {
     let definition = TYPES.iter().find(|it| it.0 == name).unwrap_or_else(|| panic!("no type {name}")).1;
     let mut all = BTreeMap::new();
@@ -251,7 +251,7 @@ fn fields(name: &str) -> BTreeMap<&'static str, (&'static str, bool)> {
 }
 
 #[test]
-fn the_checker_finds_what_it_is_for() {
+fn checker_detects_violations() {
     let network = |text: &str| check("Network", &serde_json::from_str(text).unwrap(), "");
     assert_eq!(network(r#"{"mode":"host"}"#), Ok(()));
     assert_eq!(network(r#"{"mode":"host","labels":{"a":"b"}}"#), Ok(()));
@@ -261,7 +261,7 @@ fn the_checker_finds_what_it_is_for() {
         (r#"{"mode":"host","name":null}"#, "/name is not of kind text"),
         (r#"{"mode":"host","labels":{}}"#, "/labels is empty"),
         (r#"{"mode":"host","nmae":"x"}"#, "/nmae is not known"),
-        ("[]", " is no Network"),
+        ("[]", " is not a Network"),
     ] {
         assert_eq!(network(text), Err(error.to_owned()), "{text}");
     }

@@ -1,10 +1,10 @@
-//! Instances move to better nodes when somebody asks for it.
+//! Manual rebalancing.
 
 use super::world::{World, app};
 use serde_json::{Value, json};
 
 #[tokio::test]
-async fn a_node_is_filled_again_as_it_was_said() {
+async fn rebalance_moves_instances_as_planned() {
     let world = World::new();
     assert_eq!(world.ask("PUT /v3/nodes/n2/cordon", json!({})).await.status, 200);
     assert_eq!(world.ask("POST /v2/apps", app("/web", 2)).await.status, 201);
@@ -17,7 +17,7 @@ async fn a_node_is_filled_again_as_it_was_said() {
     let plan = world.ask("GET /v3/rebalance", Value::Null).await.json();
     let first = &plan["moves"][0];
     let told = ["app", "from", "to", "why"].map(|it| first[it].as_str().unwrap());
-    assert_eq!(told, ["/web", "n1", "n2", "2 of the app are on n1, and none is on n2"], "{plan}");
+    assert_eq!(told, ["/web", "n1", "n2", "n1 runs 2 instances of the app, and n2 runs none"], "{plan}");
     assert_eq!(
         (plan["moves"].as_array().map(Vec::len), &plan["stays"][0]["app"]),
         (Some(1), &json!("/held")),
@@ -28,7 +28,7 @@ async fn a_node_is_filled_again_as_it_was_said() {
     let order = json!({ "instances": [first["instance"]] });
     let begun = world.ask("POST /v3/rebalance", order.clone()).await.json();
     assert_eq!(begun, json!({ "moving": 1, "moves": [], "stays": [] }));
-    assert_eq!(world.ask("GET /v3/rebalance", Value::Null).await.json(), begun, "one thing after the other");
+    assert_eq!(world.ask("GET /v3/rebalance", Value::Null).await.json(), begun, "no new moves while one is in progress");
     for _ in 0..2 {
         assert_eq!(world.ask("DELETE /v3/rebalance", Value::Null).await.status, 204);
     }

@@ -1,4 +1,4 @@
-//! What the tests share: an API over a fake control plane, and requests in one line.
+//! The test harness: an API over a fake control plane, with one-line requests.
 
 use crate::shared::metrics::HttpMetrics;
 use crate::testing::Fake;
@@ -14,14 +14,14 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
-/// An API and the control plane behind it.
+/// An API and its control plane.
 pub(super) struct World {
     pub(super) fake: Fake,
     pub(super) router: Router,
     pub(super) shutdown: CancellationToken,
 }
 
-/// An answer, read whole.
+/// A fully read response.
 #[derive(Debug)]
 pub(super) struct Answer {
     pub(super) status: u16,
@@ -30,19 +30,19 @@ pub(super) struct Answer {
 }
 
 impl Answer {
-    /// The body as JSON; `null` where it is none.
+    /// Returns the body as JSON, or `null` if it is not JSON.
     pub(super) fn json(&self) -> Value {
         serde_json::from_str(&self.text).unwrap_or(Value::Null)
     }
 
-    /// A header's text; empty where it is absent.
+    /// Returns a header's value, or an empty string.
     pub(super) fn header(&self, name: &str) -> &str {
         self.headers.get(name).map_or("", |it| it.to_str().unwrap())
     }
 }
 
 impl World {
-    /// A cluster of two nodes.
+    /// Creates a cluster of two nodes.
     pub(super) fn new() -> Self {
         let fake = Fake::new();
         fake.add_node("n1", 4, 4096);
@@ -50,7 +50,7 @@ impl World {
         Self::with(fake, Config::default())
     }
 
-    /// A cluster of two nodes whose operator has chosen an image for commands.
+    /// Creates a cluster of two nodes with a default image for plain commands.
     pub(super) fn with_commands() -> Self {
         let world = Self::new();
         let settings = Settings { command_image: "alpine:3".to_owned(), ..world.fake.state().settings().clone() };
@@ -58,7 +58,7 @@ impl World {
         world
     }
 
-    /// An API of this configuration over this control plane.
+    /// Creates an API with this control plane and configuration.
     pub(super) fn with(fake: Fake, config: Config) -> Self {
         let shutdown = CancellationToken::new();
         let metrics = HttpMetrics::register(&Registry::new()).unwrap();
@@ -66,20 +66,20 @@ impl World {
         Self { fake, router, shutdown }
     }
 
-    /// Sends a request such as `GET /v2/apps`, with a JSON body or none.
+    /// Sends a request such as `GET /v2/apps`, with an optional JSON body.
     pub(super) async fn ask(&self, line: &str, body: impl Into<Value>) -> Answer {
         let body = body.into();
         let text = if body.is_null() { String::new() } else { body.to_string() };
         self.send(line, &[("content-type", "application/json")], text).await
     }
 
-    /// Sends a request without a body, and reads the answer's bytes.
+    /// Sends a request without a body and returns the response's headers and bytes.
     pub(super) async fn bytes(&self, line: &str, headers: &[(&str, &str)]) -> (HeaderMap, Vec<u8>) {
         let (parts, body) = self.exchange(line, headers, Body::empty()).await;
         (parts.headers, body)
     }
 
-    /// Sends a request without a body, and looks at the answer's head.
+    /// Sends a request without a body and returns only the status and headers.
     pub(super) async fn head(&self, line: &str, headers: &[(&str, &str)]) -> (u16, HeaderMap) {
         let response = self.router.clone().oneshot(request(line, headers, Body::empty())).await.unwrap();
         (response.status().as_u16(), response.headers().clone())
@@ -93,7 +93,7 @@ impl World {
         Answer { status: parts.status.as_u16(), headers: parts.headers, text }
     }
 
-    /// Sends a request, and reads whatever the answer is.
+    /// Sends a request and returns the response without validating it.
     pub(super) async fn raw(&self, line: &str, headers: &[(&str, &str)], body: String) -> (u16, HeaderMap, Vec<u8>) {
         let (parts, body) = self.exchange(line, headers, body.into()).await;
         (parts.status.as_u16(), parts.headers, body)
@@ -105,14 +105,14 @@ impl World {
         (parts, body.collect().await.unwrap().to_bytes().to_vec())
     }
 
-    /// Posts an app, and lets the cluster come to rest.
+    /// Posts an app and waits for the cluster to converge.
     pub(super) async fn run(&self, app: Value) {
         let answer = self.ask("POST /v2/apps", app).await;
         assert_eq!(answer.status, 201, "{}", answer.text);
         self.fake.settle();
     }
 
-    /// The ids of an app's tasks, as printed.
+    /// Returns an app's task IDs.
     pub(super) async fn tasks(&self, app: &str) -> Vec<String> {
         let answer = self.ask(&format!("GET /v2/apps{app}/tasks"), Value::Null).await.json();
         answer["tasks"].as_array().unwrap().iter().map(|it| it["id"].as_str().unwrap().to_owned()).collect()
@@ -128,7 +128,7 @@ fn request(line: &str, headers: &[(&str, &str)], body: Body) -> Request<Body> {
     request.body(body).unwrap()
 }
 
-/// A small app on the bridge network, with a check.
+/// Returns a small app on the bridge network with a health check.
 pub(super) fn app(id: &str, instances: u32) -> Value {
     json!({
         "id": id,

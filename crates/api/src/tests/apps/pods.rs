@@ -1,4 +1,4 @@
-//! `/v2/pods`: create, read, change, kill, delete; and that no app's route knows of pods.
+//! `/v2/pods`, and that app routes ignore pods.
 
 use crate::testing::Fake;
 use crate::tests::world::{Answer, World, app};
@@ -10,7 +10,7 @@ use proptest::strategy::ValueTree;
 use serde_json::{Value, json};
 use wire::{from_wire, time, to_wire, v2};
 
-/// A pod of two containers on the bridge network: one with endpoint and check, one beside it.
+/// Returns a pod on the bridge network with a web container and a sidecar.
 fn pod(id: &str, instances: u32) -> Value {
     json!({
         "id": id,
@@ -49,7 +49,7 @@ async fn get(world: &World, path: &str) -> Answer {
 }
 
 #[tokio::test]
-async fn a_posted_pod_is_answered_whole() {
+async fn create_returns_full_definition() {
     let world = World::new();
     let answer = world.ask("POST /v2/pods", pod("/pay/api", 2)).await;
     assert_eq!(answer.status, 201, "{}", answer.text);
@@ -120,7 +120,7 @@ async fn a_posted_pod_is_answered_whole() {
 }
 
 #[tokio::test]
-async fn definitions_as_users_have_them_are_accepted() {
+async fn accepts_real_world_definitions() {
     let world = World::new();
     let settings = Settings { command_image: "busybox:1".to_owned(), ..world.fake.state().settings().clone() };
     world.fake.apply(Principal::Leader, Command::Configure { settings }).unwrap();
@@ -131,7 +131,7 @@ async fn definitions_as_users_have_them_are_accepted() {
         })
     };
     let samples = [
-        // What early versions printed, every field there.
+        // The output of early Marathon versions, with every field present.
         json!({
             "id": "/old",
             "containers": [{
@@ -151,7 +151,7 @@ async fn definitions_as_users_have_them_are_accepted() {
             "secrets": {}, "user": null, "volumes": [],
             "executorResources": { "cpus": 0.1, "mem": 32, "disk": 10 },
         }),
-        // A shared directory inside the sandbox, no network named.
+        // A shared directory in the sandbox, and the default network.
         json!({
             "id": "/shared", "volumes": [{ "name": "v1" }, { "name": "conf", "host": "/etc/app" }],
             "containers": [
@@ -161,7 +161,7 @@ async fn definitions_as_users_have_them_are_accepted() {
                 container("ct2"),
             ],
         }),
-        // Everything else at once.
+        // All remaining features.
         json!({
             "id": "/all", "labels": { "team": "pay" }, "environment": { "_A1": "x" }, "user": "nobody", "role": "*",
             "networks": [{ "mode": "container", "name": "net_1", "labels": { "a": "b" } }],
@@ -199,7 +199,7 @@ async fn definitions_as_users_have_them_are_accepted() {
     let all = get(&world, "/v2/pods/all").await.json();
     let container = &all["containers"][0];
     assert_eq!(container["endpoints"][0]["protocol"], json!(["tcp"]));
-    assert!(container["endpoints"][0].get("hostPort").is_none(), "none is asked for in a container network");
+    assert!(container["endpoints"][0].get("hostPort").is_none(), "no host port by default in a container network");
     assert_eq!(container["healthCheck"]["exec"]["command"], json!({ "argv": ["check", "it's"] }));
     assert_eq!(container["lifecycle"]["killGracePeriodSeconds"], 2.5);
     assert_eq!(
@@ -208,7 +208,7 @@ async fn definitions_as_users_have_them_are_accepted() {
     );
 }
 
-/// Posts a pod and returns what is wrong with it, as `path: error`.
+/// Posts a pod and returns its errors as `path: error`.
 async fn wrong(world: &World, pod: Value) -> Vec<String> {
     let answer = world.ask("POST /v2/pods", pod).await;
     assert_eq!(answer.status, 422, "{}", answer.text);
@@ -221,7 +221,7 @@ async fn wrong(world: &World, pod: Value) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn all_that_is_wrong_is_told_at_once() {
+async fn reports_all_violations_together() {
     let world = World::new();
     let bad = json!({
         "id": "/a",
@@ -295,7 +295,7 @@ async fn all_that_is_wrong_is_told_at_once() {
 }
 
 #[tokio::test]
-async fn what_ports_may_be_depends_on_the_network() {
+async fn port_rules_depend_on_network_mode() {
     let world = World::new();
     for (network, endpoint, expect) in [
         (
@@ -347,7 +347,7 @@ async fn what_ports_may_be_depends_on_the_network() {
 }
 
 #[tokio::test]
-async fn what_is_not_there_is_refused_with_what_to_use_instead() {
+async fn unsupported_fields_suggest_alternatives() {
     let world = World::new();
     let fields = |path: &str, value: Value| {
         let mut body = pod("/a", 1);
@@ -419,7 +419,7 @@ async fn what_is_not_there_is_refused_with_what_to_use_instead() {
 }
 
 #[tokio::test]
-async fn pods_are_no_apps_and_apps_no_pods() {
+async fn app_and_pod_routes_are_separate() {
     let world = World::new();
     run(&world, pod("/pay/pod", 1)).await;
     world.run(app("/pay/app", 1)).await;
@@ -463,17 +463,17 @@ async fn pods_are_no_apps_and_apps_no_pods() {
     }
     let instance = get(&world, "/v2/pods/pay/pod::status").await.json()["instances"][0]["id"].clone();
     let killed = world.ask("POST /v2/tasks/delete", json!({ "ids": [instance] })).await.json();
-    assert_eq!(killed, json!({ "tasks": [] }), "a pod's instance is no task");
+    assert_eq!(killed, json!({ "tasks": [] }), "a pod instance is not a task");
     assert_eq!(get(&world, "/v2/pods/pay/pod").await.json(), before);
     assert_eq!(get(&world, "/v3/apps/pay/pod/explain").await.json()["instances"]["newServing"], 1);
 }
 
 #[tokio::test]
-async fn a_pod_is_changed_as_a_whole_and_remembers() {
+async fn put_replaces_pod_and_keeps_versions() {
     let world = World::new();
     let first = run(&world, pod("/a", 1)).await;
     let unchanged = world.ask("PUT /v2/pods/a", first.clone()).await;
-    assert_eq!((unchanged.status, unchanged.json()), (200, first.clone()), "what was read, put back, changes nothing");
+    assert_eq!((unchanged.status, unchanged.json()), (200, first.clone()), "resubmitting the response changes nothing");
     assert_ne!(unchanged.header("marathon-deployment-id"), "");
     assert_eq!(get(&world, "/v2/deployments").await.json(), json!([]));
 
@@ -525,14 +525,14 @@ async fn a_pod_is_changed_as_a_whole_and_remembers() {
     assert_eq!(deployments[0]["id"], deleted.header("marathon-deployment-id"));
     assert_eq!(deployments[0]["currentActions"][0]["action"], "StopPod");
     assert_eq!(get(&world, "/v2/pods/a").await.status, 404);
-    assert_eq!(get(&world, "/v2/pods/a::status").await.json()["status"], "TERMINAL", "until all have ended");
+    assert_eq!(get(&world, "/v2/pods/a::status").await.json()["status"], "TERMINAL", "visible until all instances have stopped");
     world.fake.settle();
     assert_eq!(get(&world, "/v2/pods/a::status").await.status, 404);
     assert_eq!(get(&world, "/v2/pods::status").await.json(), json!([]));
 }
 
 #[tokio::test]
-async fn the_status_says_how_each_container_is() {
+async fn status_covers_each_container() {
     let world = World::new();
     world.ask("POST /v2/pods", pod("/pay/api", 1)).await;
     let waiting = get(&world, "/v2/pods/pay/api::status").await.json();
@@ -611,7 +611,7 @@ async fn the_status_says_how_each_container_is() {
     world.fake.report(&instance, Seen::Removed);
     let removed = get(&world, "/v2/pods/pay/api::status").await.json();
     assert_eq!(removed["instances"], json!([]));
-    assert_eq!(removed["statusSince"], json!(last), "it has been so since the failure, not since it was put");
+    assert_eq!(removed["statusSince"], json!(last), "the status dates from the failure, not from the last update");
     let ids: Vec<_> = ["web", "shipper"].iter().map(|it| format!("{id}.{it}")).collect();
     let kept = &removed["terminationHistory"][0]["containers"];
     assert_eq!((&kept[0]["containerId"], &kept[1]["containerId"]), (&json!(ids[0]), &json!(ids[1])));
@@ -620,17 +620,17 @@ async fn the_status_says_how_each_container_is() {
     let after = get(&world, "/v2/pods/pay/api::status").await.json();
     assert_eq!((&after["status"], &after["terminationHistory"][0]["instanceID"]), (&json!("STABLE"), &json!(id)));
     let typed: Vec<v2::PodStatus> = serde_json::from_value(get(&world, "/v2/pods::status").await.json()).unwrap();
-    assert_eq!(serde_json::to_value(&typed[0]).unwrap(), after, "the client's types lose nothing");
+    assert_eq!(serde_json::to_value(&typed[0]).unwrap(), after, "the client's types round-trip");
 
     let instance = world.fake.state().instances().next().unwrap().clone();
-    let Seen::Running { ip, checks, readiness, .. } = Fake::seen_running(false) else { panic!("it runs") };
+    let Seen::Running { ip, checks, readiness, .. } = Fake::seen_running(false) else { panic!("expected a running instance") };
     world.fake.report(&instance, Seen::Running { ip, checks, readiness, health: Health::Failed });
     world.fake.plan();
     let killed = get(&world, "/v2/pods/pay/api::status").await.json();
     assert_eq!(
         (&killed["instances"][0]["status"], &killed["terminationHistory"]),
         (&json!("TERMINAL"), &json!([])),
-        "what is still ending has not ended"
+        "a stopping instance is not in the history yet"
     );
     world.fake.report(&instance, Seen::Removed);
     let gone = get(&world, "/v2/pods/pay/api::status").await.json();
@@ -638,7 +638,7 @@ async fn the_status_says_how_each_container_is() {
 }
 
 #[tokio::test]
-async fn instances_of_a_pod_are_killed_by_name() {
+async fn kills_pod_instances_by_id() {
     let world = World::new();
     run(&world, pod("/a", 3)).await;
     run(&world, pod("/b", 1)).await;
@@ -663,10 +663,10 @@ async fn instances_of_a_pod_are_killed_by_name() {
 
     let list = json!([before[1], other[0], "a.marathon-12345678-9abc-8def-8123-456789abcdef"]);
     let many = world.ask("DELETE /v2/pods/a::instances", list).await.json();
-    assert_eq!((many.as_array().unwrap().len(), &many[0]["instanceId"]), (1, &json!(before[1])), "only its own");
+    assert_eq!((many.as_array().unwrap().len(), &many[0]["instanceId"]), (1, &json!(before[1])), "only this pod's instances");
     world.fake.settle();
     let after = ids(&get(&world, "/v2/pods/a::status").await.json());
-    assert_eq!((after.len(), after.contains(&before[2])), (3, true), "others take their places");
+    assert_eq!((after.len(), after.contains(&before[2])), (3, true), "the killed instances are replaced");
     assert_eq!(ids(&get(&world, "/v2/pods/b::status").await.json()), other);
 
     for (line, body, status) in [
@@ -684,7 +684,7 @@ async fn instances_of_a_pod_are_killed_by_name() {
 }
 
 #[tokio::test]
-async fn a_pod_that_misses_instances_is_in_the_queue() {
+async fn pod_missing_instances_is_queued() {
     let world = World::new();
     let mut large = pod("/a", 1);
     large["containers"][0]["resources"]["mem"] = json!(8192);
@@ -700,7 +700,7 @@ async fn a_pod_that_misses_instances_is_in_the_queue() {
 }
 
 #[tokio::test]
-async fn the_life_of_a_pod_is_told_by_its_own_events() {
+async fn pod_lifecycle_emits_pod_events() {
     let world = World::new();
     run(&world, pod("/pay/api", 1)).await;
     world.ask("PUT /v2/pods/pay/api", pod("/pay/api", 2)).await;
@@ -727,7 +727,7 @@ async fn the_life_of_a_pod_is_told_by_its_own_events() {
     assert_eq!(of_pods, [&"pod_created_event", &"pod_updated_event", &"pod_deleted_event"]);
 }
 
-/// Any valid pod.
+/// Generates a valid pod.
 fn any_pod() -> impl Strategy<Value = Value> {
     let network = prop::sample::select(vec!["none", "host", "container/bridge", "container"]);
     let map = prop::collection::btree_map("[A-Z_][A-Z0-9_]{0,3}", "[ -~]{0,5}", 0..3);
@@ -794,7 +794,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(300))]
 
     #[test]
-    fn printing_and_reading_changes_nothing(pod in any_pod()) {
+    fn render_and_parse_round_trip(pod in any_pod()) {
         let id = AppId::parse("/a").unwrap();
         let (spec, _) = from_wire::pod(&id, pod.as_object().unwrap(), &cluster::Settings::default())
             .map_err(|it| TestCaseError::fail(format!("{it:?}\n{pod}")))?;
@@ -804,15 +804,15 @@ proptest! {
         let (again, warnings) = from_wire::pod(&id, printed.as_object().unwrap(), &cluster::Settings::default())
             .map_err(|it| TestCaseError::fail(format!("{it:?}")))?;
         prop_assert_eq!(&again, &version.spec);
-        prop_assert_eq!(warnings, vec![], "what is printed has no unknown field");
+        prop_assert_eq!(warnings, vec![], "the output has no unknown fields");
         prop_assert!(!printed.to_string().contains("null"));
         let typed: v2::Pod = serde_json::from_value(printed.clone()).unwrap();
-        prop_assert_eq!(serde_json::to_value(typed).unwrap(), printed, "the client's types lose nothing");
+        prop_assert_eq!(serde_json::to_value(typed).unwrap(), printed, "the client's types round-trip");
     }
 }
 
 #[tokio::test]
-async fn what_get_answers_can_be_put_back() {
+async fn get_response_can_be_resubmitted() {
     let mut runner = proptest::test_runner::TestRunner::deterministic();
     for _ in 0..25 {
         let world = World::new();

@@ -1,4 +1,4 @@
-//! What was read, put back unchanged, changes nothing.
+//! Resubmitting a response unchanged changes nothing.
 
 use crate::tests::world::World;
 use cluster::{AppId, AppVersion, Settings, Timestamp};
@@ -17,7 +17,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(300))]
 
     #[test]
-    fn printing_and_reading_changes_nothing(app in any_app()) {
+    fn render_and_parse_round_trip(app in any_app()) {
         let id = AppId::parse("/a").unwrap();
         let settings = Settings { command_image: "alpine".to_owned(), ..Settings::default() };
         let (spec, _) = from_wire::app(&id, &map(&app), &settings).map_err(|it| TestCaseError::fail(format!("{it:?}\n{app}")))?;
@@ -26,14 +26,14 @@ proptest! {
         let printed = serde_json::to_value(to_wire::app(&version)).unwrap();
         let (again, warnings) = from_wire::app(&id, &map(&printed), &settings).map_err(|it| TestCaseError::fail(format!("{it:?}")))?;
         prop_assert_eq!(&again, &version.spec);
-        prop_assert_eq!(warnings, vec![], "what is printed has no unknown field");
+        prop_assert_eq!(warnings, vec![], "the output has no unknown fields");
         let typed: v2::App = serde_json::from_value(printed.clone()).unwrap();
-        prop_assert_eq!(serde_json::to_value(typed).unwrap(), printed, "the client's types lose nothing");
+        prop_assert_eq!(serde_json::to_value(typed).unwrap(), printed, "the client's types round-trip");
     }
 }
 
 #[tokio::test]
-async fn what_get_answers_can_be_put_back() {
+async fn get_response_can_be_resubmitted() {
     let mut runner = proptest::test_runner::TestRunner::deterministic();
     for n in 0..60 {
         let world = World::with_commands();
@@ -42,7 +42,7 @@ async fn what_get_answers_can_be_put_back() {
         app["instances"] = json!(n % 2);
         app["mem"] = json!(16);
         app["cpus"] = json!(0.1);
-        // The nodes here have no zones.
+        // The test nodes have no zones.
         app["constraints"] = json!([]);
         world.run(app.clone()).await;
         let before = world.ask("GET /v2/apps/a", Value::Null).await;
@@ -56,7 +56,7 @@ async fn what_get_answers_can_be_put_back() {
             assert_eq!(answer.header("x-ekiden-warnings"), "");
             let deployment = answer.header("marathon-deployment-id").parse().unwrap();
             let state = world.fake.state();
-            assert!(state.deployment(deployment).unwrap().changes.is_empty(), "nothing is done");
+            assert!(state.deployment(deployment).unwrap().changes.is_empty(), "the deployment is empty");
             world.fake.settle();
             let after = world.ask("GET /v2/apps/a", Value::Null).await.json()["app"].clone();
             assert_eq!(after, read, "{line} {app}");

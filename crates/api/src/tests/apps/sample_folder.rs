@@ -1,12 +1,11 @@
-//! Definitions of a folder, such as the examples of Marathon's documentation: each is accepted and reads back
-//! unchanged, or is refused for a reason that `docs/marathon.md` gives. The folder is named by the environment
-//! variable `EKIDEN_MARATHON_SAMPLES`.
+//! Checks the definitions in the directory `EKIDEN_MARATHON_SAMPLES`, such as the examples in Marathon's documentation.
+//! Each must round-trip or be rejected for a reason given in `docs/marathon.md`.
 
 use crate::tests::world::{World, app};
 use serde_json::{Map, Value, json};
 use std::path::{Path, PathBuf};
 
-/// What a file's content is, as far as it concerns apps and groups.
+/// An app or group found in a sample file.
 enum Sample {
     App(Value),
     Group(Value),
@@ -24,7 +23,7 @@ fn files(folder: &Path, found: &mut Vec<PathBuf>) {
     found.sort();
 }
 
-/// A small app with the fields of a part of one.
+/// Completes a partial definition to a small app.
 fn around(fields: Value) -> Value {
     let mut whole = app("/part", 0);
     let map: Map<String, Value> = match fields {
@@ -78,7 +77,7 @@ fn samples(value: Value) -> Vec<Sample> {
     Vec::new()
 }
 
-/// Whether the documentation has a row for the field that says so.
+/// Returns whether the documentation lists a restriction for this field.
 fn is_documented(docs: &str, path: &str) -> bool {
     let mut names: Vec<&str> = path.split('/').filter(|it| !it.is_empty()).collect();
     names.reverse();
@@ -97,16 +96,16 @@ fn refusal(docs: &str, file: &str, answer: &crate::tests::world::Answer) {
     assert_eq!(answer.status, 422, "{file}: {}", answer.text);
     for detail in answer.json()["details"].as_array().unwrap_or_else(|| panic!("{file}: {}", answer.text)) {
         let path = detail["path"].as_str().unwrap();
-        // What is wrong with the whole is wrong for Marathon too.
+        // Marathon also rejects definitions with top-level errors.
         assert!(path == "/" || is_documented(docs, path), "{file}: {path} is not documented: {}", detail["errors"]);
-        println!("{file}: refused: {path}: {}", detail["errors"][0]);
+        println!("{file}: rejected: {path}: {}", detail["errors"][0]);
     }
 }
 
 #[tokio::test]
-async fn every_sample_is_accepted_or_refused_as_documented() {
+async fn samples_are_accepted_or_rejected_as_documented() {
     let Some(folder) = std::env::var_os("EKIDEN_MARATHON_SAMPLES") else {
-        println!("skipped: EKIDEN_MARATHON_SAMPLES names no folder");
+        println!("skipped: EKIDEN_MARATHON_SAMPLES is not set");
         return;
     };
     let docs = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/marathon.md")).unwrap();
@@ -149,6 +148,6 @@ async fn every_sample_is_accepted_or_refused_as_documented() {
             }
         }
     }
-    println!("{} files: {accepted} accepted, {refused} refused", found.len());
+    println!("{} files: {accepted} accepted, {refused} rejected", found.len());
     assert!(accepted > 0 && refused > 0);
 }

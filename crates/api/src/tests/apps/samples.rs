@@ -1,11 +1,11 @@
-//! App definitions of the kinds that Marathon's documentation and its users have, and what becomes of each.
+//! App definitions typical of Marathon's documentation and users.
 
 use crate::tests::world::World;
 use serde_json::{Value, json};
 use wire::testing::samples;
 
 #[tokio::test]
-async fn definitions_as_users_have_them_are_accepted() {
+async fn accepts_real_world_definitions() {
     let world = World::new();
     for sample in samples() {
         let answer = world.ask("POST /v2/apps?strict=true", sample.clone()).await;
@@ -15,7 +15,7 @@ async fn definitions_as_users_have_them_are_accepted() {
 }
 
 #[tokio::test]
-async fn a_docker_app_without_network_is_on_the_hosts_and_says_so() {
+async fn docker_app_defaults_to_host_network_with_warning() {
     let world = World::new();
     let app = json!({
         "id": "/a", "container": { "docker": { "image": "x" }, "portMappings": [{ "containerPort": 80 }] },
@@ -30,7 +30,7 @@ async fn a_docker_app_without_network_is_on_the_hosts_and_says_so() {
 }
 
 #[tokio::test]
-async fn an_app_changes_its_network() {
+async fn app_can_change_network_mode() {
     let world = World::new();
     world.run(json!({ "id": "/a", "cmd": "x", "container": { "docker": { "image": "x" } } })).await;
     let answer =

@@ -1,4 +1,4 @@
-//! `/v3/apps`: how each app is, in one word, and the little that lists show of it.
+//! `/v3/apps`: app statuses and summaries.
 
 use crate::testing::Fake;
 use crate::tests::world::{World, app};
@@ -6,7 +6,7 @@ use cluster::{End, EndKind};
 use model::protocol::Seen;
 use serde_json::{Value, json};
 
-/// The ids of a list, each with its status and reason.
+/// Returns the ID, status and reason of each listed app.
 async fn list(world: &World, query: &str) -> Vec<String> {
     let answer = world.ask(&format!("GET /v3/apps{query}"), Value::Null).await;
     assert_eq!(answer.status, 200, "{query}: {}", answer.text);
@@ -47,7 +47,7 @@ async fn mixed() -> World {
 }
 
 #[tokio::test]
-async fn each_app_and_pod_has_a_word_and_a_reason() {
+async fn lists_status_and_reason_with_filters() {
     let world = mixed().await;
     let all = [
         "/crash crash-looping exit code 3",
@@ -83,7 +83,7 @@ async fn each_app_and_pod_has_a_word_and_a_reason() {
 }
 
 #[tokio::test]
-async fn one_app_is_shown_with_all_that_a_page_needs() {
+async fn shows_full_summary_of_one_app() {
     let world = mixed().await;
     let mut crash = world.ask("GET /v3/apps/crash", Value::Null).await.json();
     for name in ["since", "nextRetryAt", "version", "configuredAt", "deployment"] {
@@ -105,7 +105,7 @@ async fn one_app_is_shown_with_all_that_a_page_needs() {
         })
     );
     let web = world.ask("GET /v3/apps/pay/web", Value::Null).await.json();
-    assert_eq!(web["labels"]["rule"].as_str().map(str::len), Some(300), "alone it is shown whole");
+    assert_eq!(web["labels"]["rule"].as_str().map(str::len), Some(300), "a single app includes long labels");
     let listed = world.ask("GET /v3/apps?text=web", Value::Null).await.json();
     assert_eq!(listed["apps"][0]["labels"], json!({ "team": "pay" }));
     assert_eq!(world.ask("GET /v3/apps/none", Value::Null).await.status, 404);
@@ -145,7 +145,7 @@ async fn only_instances_of_an_earlier_definition_are_outdated() {
 }
 
 #[tokio::test]
-async fn the_queue_and_the_status_name_the_same_time() {
+async fn queue_and_status_agree() {
     let world = mixed().await;
     let queue = world.ask("GET /v2/queue", Value::Null).await.json();
     let queue = queue["queue"].as_array().unwrap();

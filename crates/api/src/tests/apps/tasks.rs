@@ -20,7 +20,7 @@ async fn tasks_are_listed_by_state() {
 }
 
 #[tokio::test]
-async fn old_scripts_read_lines_of_text() {
+async fn lists_tasks_as_plain_text() {
     let world = World::new();
     let mut one = app("/pay/api", 1);
     one["constraints"] = json!([["hostname", "CLUSTER", "n1"]]);
@@ -120,7 +120,7 @@ async fn several_tasks_are_killed_at_once() {
     let unknown = "c.12345678-1234-8123-8123-123456789abc";
     let body = json!({ "ids": [ids[0], ids[1], unknown] });
     let killed = world.ask("POST /v2/tasks/delete", body.clone()).await.json();
-    assert_eq!(killed["tasks"].as_array().unwrap().len(), 2, "unknown ones are passed over");
+    assert_eq!(killed["tasks"].as_array().unwrap().len(), 2, "unknown IDs are ignored");
     world.fake.settle();
 
     let ids = [world.tasks("/a").await[0].clone(), world.tasks("/b").await[0].clone()];

@@ -1,10 +1,10 @@
-//! Run policies: set, read, put back, and what a refusal says.
+//! Setting, reading and enforcing run policies.
 
 use crate::tests::world::{World, app};
 use serde_json::{Value, json};
 
 #[tokio::test]
-async fn what_an_admin_says_is_read_as_it_was_said_and_holds() {
+async fn policy_round_trips_and_is_enforced() {
     let world = World::new();
     world.run(app("/pay/api", 2)).await;
     let policy = json!({
@@ -18,7 +18,7 @@ async fn what_an_admin_says_is_read_as_it_was_said_and_holds() {
         assert_eq!(&read[name], value, "{name}");
     }
     assert_eq!((&read["path"], &read["used"]["instances"]), (&json!("/pay"), &json!(2)));
-    assert_eq!(world.ask("PUT /v3/policies/pay", read).await.status, 200, "what was read can be put back");
+    assert_eq!(world.ask("PUT /v3/policies/pay", read).await.status, 200, "the response can be resubmitted");
 
     let refused = world.ask("PUT /v2/apps/pay/web", app("/pay/web", 9)).await;
     assert_eq!(refused.status, 422, "{}", refused.text);
@@ -31,7 +31,7 @@ async fn what_an_admin_says_is_read_as_it_was_said_and_holds() {
 }
 
 #[tokio::test]
-async fn the_root_group_has_one_too() {
+async fn root_group_can_have_policy() {
     let world = World::new();
     let rule = json!({ "noRoot": true });
     for path in ["/v3/policies", "/v3/policies/", "/v3/policies/%2F"] {
@@ -45,7 +45,7 @@ async fn the_root_group_has_one_too() {
 }
 
 #[tokio::test]
-async fn a_rule_that_would_protect_nobody_is_refused() {
+async fn rejects_invalid_or_ineffective_policy() {
     let world = World::new();
     for (body, place) in [
         (json!({}), "/"),

@@ -1,11 +1,11 @@
-//! Secrets: set, named by apps, listed, and never told.
+//! Setting, using and listing secrets without exposing their values.
 
 use crate::tests::world::{World, app};
 use serde_json::{Value, json};
 
 const VALUE: &str = "correct-horse";
 
-/// An app that has a secret as a variable and as a file.
+/// Returns an app that uses a secret as a variable and as a file.
 fn user(id: &str, source: &str) -> Value {
     let mut it = app(id, 1);
     it["env"] = json!({ "A": "b", "PASSWORD": { "secret": "db" } });
@@ -20,7 +20,7 @@ async fn set(world: &World, path: &str, body: Value) -> (u16, Value) {
 }
 
 #[tokio::test]
-async fn a_secret_is_set_named_and_listed_and_no_answer_has_its_value() {
+async fn secret_lifecycle_never_exposes_value() {
     let world = World::new();
     let (status, made) = set(&world, "pay/db", json!({ "value": VALUE })).await;
     assert_eq!((status, &made["path"], &made["users"]), (201, &json!("/pay/db"), &json!([])), "{made}");
@@ -29,7 +29,7 @@ async fn a_secret_is_set_named_and_listed_and_no_answer_has_its_value() {
     assert_eq!(read["env"], json!({ "A": "b", "PASSWORD": { "secret": "db" } }));
     assert_eq!(read["secrets"], json!({ "db": { "source": "/pay/db" } }));
     assert_eq!(read["container"]["volumes"], json!([{ "containerPath": "/run/db", "secret": "db" }]));
-    // What was read can be put back.
+    // The response can be resubmitted.
     assert_eq!(world.ask("PUT /v2/apps/pay/api?strict=true", read).await.status, 200);
 
     let (status, again) = set(&world, "pay/db", json!({ "base64": "aG9yc2U=" })).await;
@@ -38,10 +38,10 @@ async fn a_secret_is_set_named_and_listed_and_no_answer_has_its_value() {
     let plan = world.ask("POST /v3/plan", json!({ "apps": [{ "id": "/pay/api", "image": "nginx:1.26" }] })).await;
     let diff = plan.json()["apps"][0]["diff"].clone();
     let change = json!({ "path": "/secrets/pay/db", "before": made["version"], "after": diff[1]["after"] });
-    assert_eq!(diff[1], change, "a deploy brings the newest value");
+    assert_eq!(diff[1], change, "a deploy picks up the latest value");
     let plan =
         world.ask("POST /v3/plan", json!({ "apps": [{ "id": "/pay/api", "image": "nginx:1.25" }] })).await.json();
-    assert!(plan["warnings"].to_string().contains("an earlier value of the secret '/pay/db'"), "{plan}");
+    assert!(plan["warnings"].to_string().contains("an old value of the secret '/pay/db'"), "{plan}");
 
     let (_, restarted) = set(&world, "pay/db", json!({ "value": "third", "restart": true })).await;
     assert!(restarted["deploymentId"].is_string(), "{restarted}");
@@ -65,7 +65,7 @@ async fn a_secret_is_set_named_and_listed_and_no_answer_has_its_value() {
 }
 
 #[tokio::test]
-async fn a_value_that_is_none_is_refused_without_being_repeated() {
+async fn rejects_invalid_value_without_echoing_it() {
     let world = World::new();
     let long = "correct-horse".repeat(6_000);
     for (body, place) in [
@@ -89,7 +89,7 @@ async fn a_value_that_is_none_is_refused_without_being_repeated() {
 }
 
 #[tokio::test]
-async fn an_app_names_what_is_there_and_for_it() {
+async fn app_can_use_only_existing_secrets_in_scope() {
     let world = World::new();
     set(&world, "pay/db", json!({ "value": VALUE })).await;
     for (body, place, words) in [

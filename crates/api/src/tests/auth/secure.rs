@@ -1,4 +1,4 @@
-//! The API by TLS: who speaks it, who does not, and who takes his time.
+//! The API over TLS, including plaintext clients and slow handshakes.
 
 use crate::Config;
 use crate::server::Limits;
@@ -17,7 +17,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// A CA, and a server of it that is called `localhost`.
+/// Returns a file of the test CA or of its certificate for `localhost`.
 fn file(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../agent/src/fetch/testdata").join(name)
 }
@@ -34,7 +34,7 @@ async fn secure(limits: Limits) -> Served {
     served
 }
 
-/// Asks over a connection of its own; or what is wrong with the server.
+/// Sends a request over a new connection. Returns the TLS error on failure.
 async fn ask(trust: &Trust, request: Request<Body>) -> Result<Response<Incoming>, Option<Fault>> {
     let mut plain = HttpConnector::new();
     plain.enforce_http(false);
@@ -49,7 +49,7 @@ fn request(host: &str, served: &Served, line: &str, body: String) -> Request<Bod
 }
 
 #[tokio::test]
-async fn who_speaks_tls_is_answered_with_addresses_of_that_kind() {
+async fn tls_responses_use_https_urls() {
     let served = secure(Limits::default()).await;
     let trust = Trust::File(file("ca.pem"));
     let made = ask(&trust, request("localhost", &served, "POST /v2/apps", app("/a", 0).to_string())).await.unwrap();
@@ -60,18 +60,18 @@ async fn who_speaks_tls_is_answered_with_addresses_of_that_kind() {
 }
 
 #[tokio::test]
-async fn what_is_wrong_with_a_server_is_told_apart() {
+async fn distinguishes_tls_errors() {
     let served = secure(Limits::default()).await;
     let ping = |host: &str| request(host, &served, "GET /ping", String::new());
     let unknown = ask(&Trust::System, ping("localhost")).await.unwrap_err();
     let Some(Fault::Authority(authority)) = unknown else { panic!("{unknown:?}") };
-    // It signed nothing but itself, as far as anybody can see.
+    // The server sends no chain, so the fingerprint is that of its own certificate.
     let known = Trust::Authority(authority);
     assert_eq!(ask(&known, ping("localhost")).await.unwrap().status(), 200);
     let other = Trust::Authority("0".repeat(32).parse().unwrap());
     assert!(matches!(ask(&other, ping("localhost")).await, Err(Some(Fault::Authority(_)))));
     let renamed = ask(&Trust::File(file("ca.pem")), ping("127.0.0.1")).await.unwrap_err().unwrap();
-    assert_eq!(renamed.to_string(), "its certificate is for localhost, and it was called 127.0.0.1");
+    assert_eq!(renamed.to_string(), "its certificate is valid for localhost, not for 127.0.0.1");
 
     let plain = Served::start(World::new(), Limits::default()).await;
     let refused = ask(&Trust::System, request("localhost", &plain, "GET /ping", String::new())).await;
@@ -79,7 +79,7 @@ async fn what_is_wrong_with_a_server_is_told_apart() {
 }
 
 #[tokio::test]
-async fn who_speaks_in_the_clear_is_told_where_to_go_and_nothing_is_done() {
+async fn plaintext_request_is_rejected_or_redirected() {
     let served = secure(Limits::default()).await;
     let told = served.exchange(&post("/v2/apps", &app("/a", 0).to_string(), "")).await;
     assert!(told.starts_with("HTTP/1.1 400") && told.contains("ask https://x/v2/apps,"), "{told}");
@@ -91,7 +91,7 @@ async fn who_speaks_in_the_clear_is_told_where_to_go_and_nothing_is_done() {
 }
 
 #[tokio::test]
-async fn who_is_slow_to_speak_tls_holds_up_nobody_and_is_hung_up_on() {
+async fn slow_handshake_times_out_without_blocking_others() {
     let limits = Limits { handshake_timeout: Duration::from_secs(2), ..Limits::default() };
     let served = secure(limits).await;
     let mut slow = Vec::new();
@@ -104,18 +104,18 @@ async fn who_is_slow_to_speak_tls_holds_up_nobody_and_is_hung_up_on() {
     let ping = ask(&trust, request("localhost", &served, "GET /ping", String::new())).await.unwrap();
     assert_eq!(ping.status(), 200);
     for mut stream in slow {
-        assert_eq!(stream.read(&mut [0; 64]).await.unwrap_or(0), 0, "it is closed without a word");
+        assert_eq!(stream.read(&mut [0; 64]).await.unwrap_or(0), 0, "closed without a response");
     }
 }
 
 #[test]
-fn a_certificate_that_cannot_be_used_does_not_take_the_place_of_one_that_can() {
+fn invalid_certificate_does_not_replace_current_one() {
     let read = |name| std::fs::read(file(name)).unwrap();
     let shown = certificate();
     for (certificates, key, why) in [
-        (read("ca.pem"), read("server.key"), "do not go together"),
-        (b"x".to_vec(), read("server.key"), "there is no certificate"),
-        (read("server.pem"), read("server.pem"), "the key cannot be read"),
+        (read("ca.pem"), read("server.key"), "does not match the key"),
+        (b"x".to_vec(), read("server.key"), "no PEM certificate found"),
+        (read("server.pem"), read("server.pem"), "cannot read the key"),
     ] {
         let refused = shown.replace(&certificates, &key).unwrap_err();
         assert!(refused.contains(why), "{refused}");

@@ -1,4 +1,4 @@
-//! `POST /v3/deploy`, and what can be asked and done about a deployment afterwards.
+//! `POST /v3/deploy`, and inspecting and controlling the resulting deployment.
 
 use crate::server::Limits;
 use crate::tests::transport::served::{Served, get};
@@ -25,7 +25,7 @@ async fn deploy(world: &World, headers: &[(&str, &str)], body: Value) -> Answer 
 }
 
 #[tokio::test]
-async fn a_deployment_is_where_the_answer_says() {
+async fn deploy_returns_location_and_provenance() {
     let world = World::new();
     let git = json!({ "sha": "4be1a0", "branch": "main", "pr": 1423 });
     let body = json!({
@@ -56,7 +56,7 @@ async fn a_deployment_is_where_the_answer_says() {
 }
 
 #[tokio::test]
-async fn parts_of_an_app_are_changed_and_the_rest_stays() {
+async fn patches_keep_other_fields() {
     let world = World::new();
     world.run(app("/a", 2)).await;
     for (item, image) in [
@@ -76,14 +76,14 @@ async fn parts_of_an_app_are_changed_and_the_rest_stays() {
 }
 
 #[tokio::test]
-async fn what_is_wrong_is_told_with_its_place_in_the_body() {
+async fn reports_errors_with_body_paths() {
     let world = World::new();
     let mut wrong = app("/a", 1);
     wrong["cpus"] = json!(-1);
     let answer = deploy(&world, &[], json!({ "apps": [app("/b", 1), wrong] })).await;
     assert_eq!((answer.status, &answer.json()["code"]), (422, &json!("E0142")));
     assert_eq!(answer.json()["violations"][0]["path"], "/apps(1)/cpus");
-    assert_eq!(world.fake.state().n_apps(), 0, "all or none");
+    assert_eq!(world.fake.state().n_apps(), 0, "the request is atomic");
 
     let mut odd = app("/a", 1);
     odd["instnaces"] = json!(3);
@@ -94,21 +94,21 @@ async fn what_is_wrong_is_told_with_its_place_in_the_body() {
 }
 
 #[tokio::test]
-async fn a_request_with_a_name_is_carried_out_once() {
+async fn idempotency_key_prevents_repeat() {
     let world = World::new();
     let key = [("idempotency-key", "ci-8812")];
     let first = deploy(&world, &key, json!({ "apps": [app("/a", 1)], "comment": "x" })).await;
     world.fake.settle();
     assert_eq!(world.ask("DELETE /v2/apps/a", Value::Null).await.status, 200);
     world.fake.settle();
-    // The same, in other words.
+    // The same request with different formatting.
     let again = format!("{{ \"comment\": \"x\", \"apps\": [ {} ] }}", app("/a", 1));
     let headers = [("content-type", "application/json"), ("idempotency-key", "\"ci-8812\"")];
     let again = world.send("POST /v3/deploy", &headers, again).await;
     assert_eq!((again.status, again.header("idempotency-replayed")), (202, "true"), "{}", again.text);
     assert_eq!(again.json()["id"], first.json()["id"]);
     assert_eq!(again.header("location"), first.header("location"));
-    assert_eq!(world.fake.state().n_apps(), 0, "what was done since stays");
+    assert_eq!(world.fake.state().n_apps(), 0, "the replay does not undo later changes");
 
     let other = deploy(&world, &key, json!({ "apps": [app("/a", 2)] })).await;
     assert_eq!((other.status, &other.json()["code"]), (422, &json!("E0121")));
@@ -120,7 +120,7 @@ async fn a_request_with_a_name_is_carried_out_once() {
 }
 
 #[tokio::test]
-async fn nothing_is_overwritten_that_was_not_seen() {
+async fn if_match_prevents_lost_updates() {
     let world = World::new();
     world.run(app("/a", 1)).await;
     let read = world.ask("GET /v2/apps/a", Value::Null).await.json()["app"]["version"].as_str().unwrap().to_owned();
@@ -141,7 +141,7 @@ async fn nothing_is_overwritten_that_was_not_seen() {
 }
 
 #[tokio::test]
-async fn what_is_so_already_is_told_as_unchanged() {
+async fn reports_unchanged_apps() {
     let world = World::new();
     world.run(app("/a", 1)).await;
     let answer = deploy(&world, &[], json!({ "apps": [app("/a", 1)] })).await.json();
@@ -151,7 +151,7 @@ async fn what_is_so_already_is_told_as_unchanged() {
 }
 
 #[tokio::test]
-async fn a_deployment_is_paused_continued_cancelled_and_rolled_back() {
+async fn pauses_resumes_cancels_and_rolls_back() {
     let world = World::new();
     let started = deploy(&world, &[], json!({ "apps": [app("/a", 1)] })).await.json();
     let path = format!("/v3/deployments/{}", started["id"].as_str().unwrap());
@@ -192,7 +192,7 @@ async fn a_deployment_is_paused_continued_cancelled_and_rolled_back() {
 }
 
 #[tokio::test]
-async fn whoever_waits_is_answered_at_the_end_by_any_member() {
+async fn wait_survives_leader_change() {
     let leader = Served::start(World::new(), Limits::default()).await;
     let started = deploy(&leader.world, &[], json!({ "apps": [app("/a", 1)] })).await.json();
     let path = format!("/v3/deployments/{}", started["id"].as_str().unwrap());
@@ -203,7 +203,7 @@ async fn whoever_waits_is_answered_at_the_end_by_any_member() {
         assert_eq!((refused.status, &refused.json()["code"]), (422, &json!("E0110")), "{wait}");
     }
 
-    // It loses its office meanwhile: what it knows of the deployment's end is as true.
+    // The server loses leadership during the wait, but still sees the deployment finish.
     let waiting = async { leader.exchange(&get(&format!("{path}?wait=30s"), "")).await };
     let ending = async {
         tokio::time::sleep(Duration::from_millis(150)).await;
@@ -214,7 +214,7 @@ async fn whoever_waits_is_answered_at_the_end_by_any_member() {
     assert!(answer.starts_with("HTTP/1.1 200") && answer.contains("\"status\":\"succeeded\""), "{answer}");
 }
 
-/// Has the only instance of an app end, and what it left behind told a moment later.
+/// Reports the only instance as failed, with or without diagnostics.
 fn crash(world: &World, with_evidence: bool) {
     let state = world.fake.state();
     let instance = state.instances().next().unwrap().clone();
@@ -234,7 +234,7 @@ fn crash(world: &World, with_evidence: bool) {
 }
 
 #[tokio::test]
-async fn a_failure_is_told_with_the_last_lines_also_if_they_come_later() {
+async fn failure_includes_late_diagnostics() {
     let world = World::new();
     let mut definition = app("/a", 1);
     definition["healthChecks"] = json!([]);
@@ -256,7 +256,7 @@ async fn a_failure_is_told_with_the_last_lines_also_if_they_come_later() {
     assert_eq!(told["evidence"][0]["lines"][0]["text"], "no such table: users", "{told}");
 }
 
-/// The events of a stream: names, ids and data.
+/// Returns the names, IDs and data of a stream's events.
 async fn events(world: &World, path: &str, last: Option<&str>) -> Vec<(String, String, Value)> {
     let mut request = Request::get(path).header("host", "ekiden:8080").header("accept", "text/event-stream");
     if let Some(last) = last {
@@ -265,7 +265,7 @@ async fn events(world: &World, path: &str, last: Option<&str>) -> Vec<(String, S
     let response = world.router.clone().oneshot(request.body(Body::empty()).unwrap()).await.unwrap();
     assert_eq!(response.headers()["content-type"], "text/event-stream;charset=UTF-8");
     let body = response.into_body().collect();
-    let body = tokio::time::timeout(Duration::from_secs(20), body).await.expect("it ends with the result").unwrap();
+    let body = tokio::time::timeout(Duration::from_secs(20), body).await.expect("the stream should end with the result").unwrap();
     let text = String::from_utf8(body.to_bytes().to_vec()).unwrap();
     let field = |frame: &str, name: &str| {
         frame.lines().find_map(|it| it.strip_prefix(name)).unwrap_or_default().trim().to_owned()
@@ -276,7 +276,7 @@ async fn events(world: &World, path: &str, last: Option<&str>) -> Vec<(String, S
 }
 
 #[tokio::test]
-async fn a_stream_tells_a_deployment_from_its_beginning_to_its_result() {
+async fn streams_deployment_from_start_to_result() {
     let world = World::new();
     world.run(app("/other", 1)).await;
     let started = deploy(&world, &[], json!({ "apps": [app("/a", 1)] })).await.json();
@@ -301,12 +301,12 @@ async fn a_stream_tells_a_deployment_from_its_beginning_to_its_result() {
     assert_eq!((&told[1].2["app"], &told[5].2["status"]), (&json!("/a"), &json!("succeeded")));
 
     let rest = events(&world, &path, Some(&told[2].1)).await;
-    assert_eq!(rest, told[3..], "behind what it has");
+    assert_eq!(rest, told[3..], "resumes after the given event");
     let done = world.head(&format!("GET {path}"), &[("accept", "text/event-stream"), ("last-event-id", "end")]).await;
-    assert_eq!(done.0, 204, "browsers come back until they are told that there is nothing more");
+    assert_eq!(done.0, 204, "204 stops browsers from reconnecting");
 
     world.fake.forget_events();
     let late = events(&world, &path, None).await;
     let names: Vec<_> = late.iter().map(|it| it.0.as_str()).collect();
-    assert_eq!(names, ["state", "result"], "what is forgotten is told as it came out");
+    assert_eq!(names, ["state", "result"], "expired events are replaced by the current state");
 }

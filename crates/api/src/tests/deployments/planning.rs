@@ -1,4 +1,4 @@
-//! `POST /v3/plan`: what a deploy would do, and doing exactly that.
+//! `POST /v3/plan`, and deploying with a plan token.
 
 use crate::tests::world::{Answer, World, app};
 use serde_json::{Value, json};
@@ -14,7 +14,7 @@ async fn deploy(world: &World, apps: Value, token: &Value) -> Answer {
 }
 
 #[tokio::test]
-async fn a_plan_says_what_the_deploy_will_do() {
+async fn plan_predicts_deploy() {
     let world = World::new();
     world.run(app("/a", 2)).await;
     let index = world.fake.state().index();
@@ -38,7 +38,7 @@ async fn a_plan_says_what_the_deploy_will_do() {
 }
 
 #[tokio::test]
-async fn what_has_changed_since_is_not_carried_out() {
+async fn rejects_stale_plan() {
     let world = World::new();
     world.run(app("/a", 2)).await;
     let wanted = json!([{ "id": "/a", "image": "x:2" }]);
@@ -53,7 +53,7 @@ async fn what_has_changed_since_is_not_carried_out() {
 }
 
 #[tokio::test]
-async fn who_holds_an_app_is_said_and_the_rest_too() {
+async fn plan_reports_lock_conflict_and_changes() {
     let world = World::new();
     world.run(app("/a", 2)).await;
     assert_eq!(world.ask("PUT /v2/apps/a", json!({ "cmd": "sleep 1" })).await.status, 200);

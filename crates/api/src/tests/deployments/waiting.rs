@@ -1,10 +1,10 @@
-//! Why something waits, told alike wherever it is asked, and what helps.
+//! Explanations and suggestions for apps that cannot be placed.
 
 use crate::tests::world::{World, app};
 use serde_json::{Value, json};
 
 #[tokio::test]
-async fn what_is_suggested_to_an_app_that_is_too_large_places_it() {
+async fn suggestion_places_oversized_app() {
     // Two nodes of 4 GiB each.
     let world = World::new();
     let mut large = app("/large", 1);
@@ -15,7 +15,7 @@ async fn what_is_suggested_to_an_app_that_is_too_large_places_it() {
     let queue = world.ask("GET /v2/queue", Value::Null).await.json();
     let steps = queue["queue"][0]["processedOffersSummary"]["rejectSummaryLastOffers"].as_array().unwrap().clone();
     let declined: u64 = steps.iter().map(|it| it["declined"].as_u64().unwrap()).sum();
-    assert_eq!(declined, 2, "as many as there are nodes");
+    assert_eq!(declined, 2, "every node is rejected");
     assert!(steps.contains(&json!({ "reason": "InsufficientMemory", "declined": 2, "processed": 2 })), "{steps:?}");
 
     let why = world.ask("GET /v3/apps/large/explain", Value::Null).await.json();

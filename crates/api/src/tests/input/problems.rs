@@ -1,4 +1,4 @@
-//! How `/v3` says no, and that `/v2` says it as Marathon does.
+//! Error responses: problem details for `/v3` and Marathon's format for `/v2`.
 
 use crate::tests::world::{Answer, World, app};
 use cluster::{Command, NodeId, Principal};
@@ -6,12 +6,12 @@ use control::SubmitError;
 use serde_json::{Value, json};
 use wire::codes::Code;
 
-/// Looks at a problem, and returns its code.
+/// Validates problem details and returns the error code.
 fn code(answer: &Answer) -> String {
     let problem = answer.json();
     assert_eq!(answer.header("content-type"), "application/problem+json", "{}", answer.text);
     assert_eq!(problem["status"], answer.status, "{problem}");
-    let code = Code::parse(problem["code"].as_str().unwrap()).expect("a code with a page");
+    let code = Code::parse(problem["code"].as_str().unwrap()).expect("the code is documented");
     assert_eq!(problem["type"], format!("/v3/errors/{}", code.name()));
     assert_eq!((problem["title"].as_str(), problem["hint"].as_str()), (Some(code.title()), Some(code.hint())));
     assert!(!problem["detail"].as_str().unwrap().is_empty(), "{problem}");
@@ -19,7 +19,7 @@ fn code(answer: &Answer) -> String {
 }
 
 #[tokio::test]
-async fn every_refusal_of_v3_has_a_code_and_a_hint() {
+async fn v3_errors_have_code_and_hint() {
     let world = World::new();
     let id = "00e1de40-e1de-8000-8000-000010000000";
     for (line, status, expect) in [
@@ -45,7 +45,7 @@ async fn every_refusal_of_v3_has_a_code_and_a_hint() {
     let refused = world.send("GET /v3/nodes", &[("accept", "image/png")], "").await;
     assert_eq!((refused.status, &*code(&refused)), (406, "E0104"));
     let allowed = world.ask("DELETE /v3/nodes", Value::Null).await;
-    assert_eq!(allowed.header("allow"), "GET", "the headers of /v2 are there too");
+    assert_eq!(allowed.header("allow"), "GET", "the /v2 headers are also set");
 
     world.fake.set_failure(Some(SubmitError::Unavailable { why: "no quorum".to_owned() }));
     let answer = world.ask("GET /v3/nodes", Value::Null).await;
@@ -55,7 +55,7 @@ async fn every_refusal_of_v3_has_a_code_and_a_hint() {
 }
 
 #[tokio::test]
-async fn places_and_what_is_wrong_there_are_members_of_the_problem() {
+async fn problem_lists_violations() {
     let world = World::new();
     let problem = world.ask("GET /v3/apps/A/explain", Value::Null).await.json();
     let violations = problem["violations"].as_array().unwrap();
@@ -65,7 +65,7 @@ async fn places_and_what_is_wrong_there_are_members_of_the_problem() {
 }
 
 #[tokio::test]
-async fn v2_says_no_as_marathon_does() {
+async fn v2_errors_use_marathon_format() {
     let world = World::new();
     world.fake.apply(Principal::Leader, Command::Lose { node: NodeId::new("n2") }).unwrap();
     for (line, body) in [
@@ -82,7 +82,7 @@ async fn v2_says_no_as_marathon_does() {
 }
 
 #[tokio::test]
-async fn the_page_of_a_code_is_served() {
+async fn serves_error_code_page() {
     let world = World::new();
     world.run(app("/a", 1)).await;
     for path in ["/v3/errors/E0142", "/v3/errors/e0142"] {

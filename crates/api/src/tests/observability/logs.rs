@@ -1,4 +1,4 @@
-//! What containers wrote: merged over nodes, in every form, and what is said where lines are missing.
+//! Container logs: merging across nodes, output formats and notices about missing lines.
 
 use crate::tests::world::World;
 use cluster::{AppId, InstanceId, Stream};
@@ -20,7 +20,7 @@ fn source(n: u64) -> LogSource {
     LogSource { instance: instance(n), container: String::new() }
 }
 
-/// Lines of one instance of `/web`, each so many seconds after noon.
+/// Returns lines of one instance of `/web`, each with its offset from noon in seconds.
 fn lines(n: u64, lines: &[(u64, &str)]) -> LogLines {
     let line = |(at, (after, text)): (usize, &(u64, &str))| LoggedLine {
         from: 0,
@@ -40,7 +40,7 @@ fn lines(n: u64, lines: &[(u64, &str)]) -> LogLines {
     }
 }
 
-/// Two nodes with an instance each, which wrote in turns.
+/// Sets up two nodes whose log lines interleave.
 fn world() -> World {
     let world = World::new();
     let first = lines(1, &[(0, "one"), (2, "three"), (4, "err five")]);
@@ -54,12 +54,12 @@ fn world() -> World {
 const TEXT: [(&str, &str); 1] = [("accept", "text/plain")];
 
 #[tokio::test]
-async fn lines_of_all_nodes_are_told_in_the_order_of_time() {
+async fn merges_nodes_in_time_order() {
     let world = world();
     let answer = world.send("GET /v3/logs?app=/web", &TEXT, "").await;
     assert_eq!((answer.status, answer.text.as_str()), (200, "one\ntwo\nthree\nfour\nerr five\nsix\nseven\n"));
     assert!(answer.header("content-type").starts_with("text/plain"));
-    // curl takes anything.
+    // curl accepts any type.
     assert_eq!(world.send("GET /v3/logs?app=/web", &[("accept", "*/*")], "").await.text, answer.text);
 
     let told = world.send("GET /v3/logs?app=/web&times=true&names=true", &TEXT, "").await.text;
@@ -79,15 +79,15 @@ async fn lines_of_all_nodes_are_told_in_the_order_of_time() {
 }
 
 #[tokio::test]
-async fn the_last_lines_are_the_last_of_all_nodes() {
+async fn tail_spans_all_nodes() {
     let world = world();
     assert_eq!(world.send("GET /v3/logs?app=/web&tail=3", &TEXT, "").await.text, "err five\nsix\nseven\n");
     assert_eq!(world.send("GET /v3/logs?app=/web&tail=0", &TEXT, "").await.text, "");
-    assert_eq!(world.fake.log_queries()[0].tail, Some(3), "no node is asked for more than may be wanted");
+    assert_eq!(world.fake.log_queries()[0].tail, Some(3), "each node is queried with the same tail");
 }
 
 #[tokio::test]
-async fn a_reader_comes_back_to_where_it_was() {
+async fn resumes_from_last_event_id() {
     let world = world();
     let accept = ("accept", "text/event-stream");
     let told = world.send("GET /v3/logs?app=/web", &[accept], "").await;
@@ -95,7 +95,7 @@ async fn a_reader_comes_back_to_where_it_was() {
     world.send("GET /v3/logs?app=/web&tail=1", &[accept, ("last-event-id", ids.last().unwrap())], "").await;
     let asked = world.fake.log_queries().pop().unwrap();
     let place = |n, offset| (source(n), LogPlace { born_ns: NOON_NS, inode: n, offset, told: 0 });
-    assert_eq!(asked.after, BTreeMap::from([place(1, 100), place(2, 300)]), "behind the last line of each");
+    assert_eq!(asked.after, BTreeMap::from([place(1, 100), place(2, 300)]), "resumes after each container's last line");
 
     let wrong = world.send("GET /v3/logs?app=/web", &[accept, ("last-event-id", "42")], "").await;
     assert_eq!(wrong.status, 422, "{}", wrong.text);
@@ -103,15 +103,15 @@ async fn a_reader_comes_back_to_where_it_was() {
 }
 
 #[tokio::test]
-async fn what_is_missing_is_said() {
+async fn reports_missing_lines() {
     let world = world();
     world.fake.set_logs("n3", vec![LogAnswer::Failed { reason: "it is not connected".to_owned() }]);
     let gap = LogSkipped { source: source(4), lines: Some(120), reason: "they came too fast".to_owned() };
     let cut = LogLines { skipped: vec![gap], ..LogLines::default() };
     world.fake.set_logs("n4", vec![LogAnswer::Lines(cut), LogAnswer::End]);
     let told = world.send("GET /v3/logs?app=/web", &TEXT, "").await.text;
-    assert!(told.contains("one\ntwo\n"), "the others are told all the same: {told}");
-    assert!(told.contains("[ekiden] lines of node n3 may be missing: it is not connected\n"), "{told}");
+    assert!(told.contains("one\ntwo\n"), "other nodes' lines are still sent: {told}");
+    assert!(told.contains("[ekiden] lines from node n3 may be missing: it is not connected\n"), "{told}");
     let skipped = "[ekiden] skipped 120 lines of 00000000-0000-8000-8000-000000000004: they came too fast\n";
     assert!(told.contains(skipped), "{told}");
     let rows = world.send("GET /v3/logs?app=/web", &[("accept", "application/json")], "").await.text;
@@ -121,21 +121,21 @@ async fn what_is_missing_is_said() {
 }
 
 #[tokio::test]
-async fn a_download_is_a_file_with_a_name() {
+async fn download_is_named_attachment() {
     let world = world();
     let (headers, plain) = world.bytes("GET /v3/logs?app=/web&download=plain", &TEXT).await;
     assert_eq!(headers["content-disposition"], "attachment; filename=\"web.log\"");
     let (headers, packed) =
         world.bytes("GET /v3/logs?app=/web&download=gz", &[("accept", "*/*"), ("accept-encoding", "gzip")]).await;
     assert_eq!(headers["content-disposition"], "attachment; filename=\"web.log.gz\"");
-    assert_eq!(headers["content-type"], "application/gzip", "packed once");
+    assert_eq!(headers["content-type"], "application/gzip", "compressed only once");
     let mut unpacked = Vec::new();
     GzDecoder::new(&packed[..]).read_to_end(&mut unpacked).unwrap();
     assert_eq!(unpacked, plain);
 }
 
 #[tokio::test]
-async fn what_is_wrong_with_a_question_is_told_at_once() {
+async fn reports_all_invalid_parameters() {
     let world = world();
     let line = "GET /v3/logs?app=/A%20b&instance=x&since=yesterday&until=5x&tail=-1&stream=both&grep=(";
     let refused = world.send(line, &TEXT, "").await;
@@ -143,16 +143,16 @@ async fn what_is_wrong_with_a_question_is_told_at_once() {
     for name in ["app", "instance", "since", "until", "tail", "stream", "grep"] {
         assert!(refused.text.contains(&format!("parameter '{name}'")), "{name}: {}", refused.text);
     }
-    assert!(world.fake.log_queries().is_empty(), "and nobody is asked");
+    assert!(world.fake.log_queries().is_empty(), "no agent is queried");
     let nobody = world.send("GET /v3/logs", &TEXT, "").await;
     assert_eq!(nobody.status, 422);
-    assert!(nobody.text.contains("whose lines"), "{}", nobody.text);
+    assert!(nobody.text.contains("specify at least one"), "{}", nobody.text);
     assert_eq!(world.send("GET /v3/logs?deployment=none", &TEXT, "").await.status, 404);
     assert_eq!(world.send("GET /v3/logs?app=/web", &[("accept", "image/png")], "").await.status, 406);
 }
 
 #[tokio::test]
-async fn a_question_reaches_the_agents_as_it_was_asked() {
+async fn forwards_query_to_agents() {
     let world = world();
     let task = "web.00000000-0000-8000-8000-000000000001";
     let line = format!(
@@ -172,9 +172,9 @@ async fn a_question_reaches_the_agents_as_it_was_asked() {
 }
 
 #[tokio::test]
-async fn a_node_that_has_much_waits_for_one_that_is_slow_and_memory_has_a_bound() {
+async fn buffers_and_tail_are_bounded() {
     let world = World::new();
-    // Later than all of the other's, and more than may wait here.
+    // Later than all of the other node's lines, and larger than the buffer.
     let long = "x".repeat(60 << 10);
     let much: Vec<LogAnswer> = (0..40).map(|n| LogAnswer::Lines(lines(1, &[(1_000 + n, long.as_str())]))).collect();
     world.fake.set_logs("n1", much);
@@ -184,13 +184,13 @@ async fn a_node_that_has_much_waits_for_one_that_is_slow_and_memory_has_a_bound(
     let told: Vec<_> = told.lines().collect();
     assert!(told.len() == 80 && told[..40].iter().all(|it| *it == "early"), "{} lines", told.len());
 
-    // The last lines are bounded too, and what does not fit is said.
+    // The tail is bounded too, and dropped lines are reported.
     let huge: Vec<LogAnswer> = (0..400).map(|n| LogAnswer::Lines(lines(1, &[(n, long.as_str())]))).collect();
     world.fake.set_logs("n1", huge);
     let told = world.send("GET /v3/logs?app=/web&tail=1000", &TEXT, "").await.text;
     assert!(told.len() <= 17 << 20, "{} bytes", told.len());
-    let said = told.lines().filter(|it| it.contains("together have more than 16 MiB")).count();
-    assert_eq!(said, 1, "it is said, once");
+    let said = told.lines().filter(|it| it.contains("exceed 16 MiB in total")).count();
+    assert_eq!(said, 1, "reported exactly once");
 }
 
 #[tokio::test]

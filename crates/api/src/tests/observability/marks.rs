@@ -1,4 +1,4 @@
-//! Deployments as marks in Grafana's charts.
+//! Grafana annotations for deployments.
 
 use crate::shared::metrics::HttpMetrics;
 use crate::testing::Fake;
@@ -12,7 +12,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 #[tokio::test]
-async fn each_deployment_that_ends_is_one() {
+async fn posts_annotation_for_finished_deployment() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/", listener.local_addr().unwrap());
     let grafana = Some(Grafana { url, token: Some("secret".to_owned()), ca: None });
@@ -24,7 +24,7 @@ async fn each_deployment_that_ends_is_one() {
     let metrics = HttpMetrics::register(&Registry::new()).unwrap();
     let api = Api::new(fake.clone(), config, metrics, shutdown.clone());
     let marking = tokio::spawn(api.keep_marks());
-    // It hears of what happens from its start on.
+    // Let the task subscribe first: it sees only later events.
     tokio::task::yield_now().await;
     tokio::time::sleep(Duration::from_millis(50)).await;
     world.run(app("/pay/api", 1)).await;

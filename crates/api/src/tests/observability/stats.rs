@@ -1,19 +1,18 @@
-//! What instances use: asked of the right nodes, put together, and what is missing of it.
+//! Resource usage: node selection, aggregation and missing data.
 
 use crate::tests::world::{World, app};
 use cluster::{AppId, InstanceId};
 use model::protocol::{InstanceUse, StatsAnswer, StatsQuery, Usage};
 use serde_json::{Value, json};
 
-/// A measurement's number at the fake's start, 2026-11-21T00:00:00Z, of which the last that all have made is the one
-/// before.
+/// The sample number at the fake's start time, 2026-11-21T00:00:00Z. The latest complete sample is the one before.
 const START: u64 = 1_795_219_200 / 5;
 
 fn instance(n: u64) -> InstanceId {
     format!("00000000-0000-8000-8000-{n:012x}").parse().unwrap()
 }
 
-/// An instance that used so much in each of these steps: thousandths of a core, and MiB.
+/// Returns an instance's usage per step, as millicores and MiB.
 fn used(n: u64, of: &str, steps: &[Option<(u64, u64)>]) -> InstanceUse {
     InstanceUse {
         instance: instance(n),
@@ -34,7 +33,7 @@ fn used(n: u64, of: &str, steps: &[Option<(u64, u64)>]) -> InstanceUse {
 }
 
 #[tokio::test]
-async fn of_everything_what_is_used_now_is_told() {
+async fn unfiltered_query_returns_current_usage() {
     let world = World::new();
     world.fake.set_stats("n1", vec![StatsAnswer::Used(vec![used(1, "/web", &[Some((250, 10))])]), StatsAnswer::End]);
     world.fake.set_stats("n2", vec![StatsAnswer::Used(vec![used(2, "/db", &[Some((1_500, 30))])]), StatsAnswer::End]);
@@ -65,7 +64,7 @@ async fn of_everything_what_is_used_now_is_told() {
 }
 
 #[tokio::test]
-async fn an_app_has_a_past() {
+async fn app_query_returns_history() {
     let world = World::new();
     let old =
         InstanceUse { ended_ms: Some((START - 10) * 5_000), failed: true, ..used(1, "/web", &[Some((100, 10)), None]) };
@@ -74,11 +73,11 @@ async fn an_app_has_a_past() {
     world.fake.set_stats("n2", vec![StatsAnswer::End]);
     let told = world.ask("GET /v3/stats?app=/web&since=2m&step=1m", Value::Null).await.json();
     let asked = world.fake.stats_queries().remove(0);
-    assert_eq!((asked.first % 12, asked.step, asked.count), (0, 12, 2), "at whole minutes");
+    assert_eq!((asked.first % 12, asked.step, asked.count), (0, 12, 2), "aligned to whole minutes");
     assert_eq!(asked.apps, [AppId::parse("/web").unwrap()]);
     let names: Vec<_> =
         told["instances"].as_array().unwrap().iter().map(|it| it["instance"].as_str().unwrap()).collect();
-    assert!(names[0].ends_with('2') && names[1].ends_with('1'), "those that run come first: {names:?}");
+    assert!(names[0].ends_with('2') && names[1].ends_with('1'), "running instances come first: {names:?}");
     assert_eq!(told["instances"][1]["endedAt"], "2026-11-20T23:59:10.000Z");
     let total = |field: &str| [told["total"][0][field].clone(), told["total"][1][field].clone()];
     assert_eq!(total("cpus"), [json!(0.1), json!(0.2)]);
@@ -98,7 +97,7 @@ async fn an_app_has_a_past() {
 }
 
 #[tokio::test]
-async fn many_instances_are_told_together() {
+async fn total_includes_omitted_instances() {
     let world = World::new();
     let all = (1..=60).map(|n| used(n, "/web", &[Some((100, 1))])).collect();
     world.fake.set_stats("n1", vec![StatsAnswer::Used(all), StatsAnswer::End]);
@@ -106,11 +105,11 @@ async fn many_instances_are_told_together() {
     let told = world.ask("GET /v3/stats?node=n1", Value::Null).await.json();
     assert_eq!(told["instances"].as_array().unwrap().len(), 50);
     assert_eq!((&told["leftOut"], &told["total"][0]["instances"]), (&json!(10), &json!(60)));
-    assert_eq!(world.fake.stats_queries().len(), 1, "the other node is not asked");
+    assert_eq!(world.fake.stats_queries().len(), 1, "the other node is not queried");
 }
 
 #[tokio::test]
-async fn what_is_missing_of_measurements_is_said() {
+async fn reports_nodes_with_missing_data() {
     let world = World::new();
     world.fake.add_node("n3", 4, 4096);
     world.fake.set_stats("n1", vec![StatsAnswer::Used(vec![used(1, "/web", &[Some((1, 1))])]), StatsAnswer::End]);
@@ -121,14 +120,14 @@ async fn what_is_missing_of_measurements_is_said() {
     assert_eq!(
         messages,
         [
-            "what instances on node n2 use is missing: it hung up",
-            "what instances on node n3 use is missing: its agent is not connected",
+            "usage data from node n2 is missing: it hung up",
+            "usage data from node n3 is missing: its agent is not connected",
         ]
     );
 }
 
 #[tokio::test]
-async fn what_is_wrong_with_a_question_of_measurements_is_told_at_once() {
+async fn reports_all_invalid_parameters() {
     let world = World::new();
     let wrong = world.ask("GET /v3/stats?app=/A&instance=x&since=soon&step=7s", Value::Null).await;
     assert_eq!(wrong.status, 422);
@@ -140,7 +139,7 @@ async fn what_is_wrong_with_a_question_of_measurements_is_told_at_once() {
         assert_eq!(wrong.status, 422, "{step}");
     }
     let vague = world.ask("GET /v3/stats?since=1h", Value::Null).await;
-    assert!(vague.status == 422 && vague.text.contains("name what"), "{}", vague.text);
+    assert!(vague.status == 422 && vague.text.contains("require 'app', 'instance' or 'node'"), "{}", vague.text);
     assert_eq!(world.ask("GET /v3/stats?app=/none", Value::Null).await.status, 404);
     assert_eq!(world.ask("GET /v3/stats?node=none", Value::Null).await.status, 404);
     world.run(app("/web", 1)).await;

@@ -1,4 +1,4 @@
-//! Events that are posted to those who asked for it.
+//! HTTP event callbacks.
 
 use crate::Config;
 use crate::testing::Fake;
@@ -12,7 +12,7 @@ use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
-/// A callback: where it is, and what it was sent.
+/// Starts a callback server. Returns its address and the events it receives.
 async fn callback(status: u16) -> (String, mpsc::UnboundedReceiver<Value>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let place = listener.local_addr().unwrap().to_string();
@@ -37,11 +37,11 @@ fn world(places: &[&str]) -> World {
     World::with(Fake::new(), Config { event_callbacks, ..Config::default() })
 }
 
-/// What is posted up to and with an event of this type.
+/// Returns the types of the events received, up to and including `through`.
 async fn posted(receiver: &mut mpsc::UnboundedReceiver<Value>, through: &str) -> Vec<String> {
     let mut names = Vec::new();
     while names.last().is_none_or(|it| it != through) {
-        let event = tokio::time::timeout(Duration::from_secs(10), receiver.recv()).await.expect("in time").unwrap();
+        let event = tokio::time::timeout(Duration::from_secs(10), receiver.recv()).await.expect("timed out waiting for an event").unwrap();
         assert!(event["timestamp"].is_string(), "{event}");
         names.push(event["eventType"].as_str().unwrap().to_owned());
     }
@@ -53,10 +53,10 @@ async fn urls(world: &World) -> Value {
 }
 
 #[tokio::test]
-async fn subscribers_are_told_and_a_broken_one_holds_up_nobody() {
+async fn broken_callback_does_not_block_others() {
     let (good, mut told) = callback(200).await;
     let (bad, mut asked) = callback(302).await;
-    // Takes connections and never answers.
+    // Accepts connections but never responds.
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let silent_place = silent.local_addr().unwrap().to_string();
     let world = world(&[&good, &bad, &silent_place, "127.0.0.1:1"]);
@@ -69,13 +69,13 @@ async fn subscribers_are_told_and_a_broken_one_holds_up_nobody() {
         assert_eq!((&body["eventType"], &body["clientIp"]), (&json!("subscribe_event"), &json!("unknown")));
         assert_eq!(body["callbackUrl"], format!("http://{place}/hook"));
     }
-    assert_eq!(urls(&world).await.as_array().unwrap().len(), 4, "the same one twice is one");
+    assert_eq!(urls(&world).await.as_array().unwrap().len(), 4, "duplicates are merged");
 
     world.ask("POST /v2/apps", app("/a", 0)).await;
     let names = posted(&mut told, "deployment_info").await;
     assert!(names.contains(&"api_post_event".to_owned()), "{names:?}");
     let names = posted(&mut asked, "deployment_info").await;
-    assert!(names.contains(&"api_post_event".to_owned()), "it is asked again, and not sent elsewhere: {names:?}");
+    assert!(names.contains(&"api_post_event".to_owned()), "deliveries continue and ignore the redirect: {names:?}");
 
     let line = format!("DELETE /v2/eventSubscriptions?callbackUrl=http://{bad}/hook");
     let removed = world.ask(&line, Value::Null).await;
@@ -85,7 +85,7 @@ async fn subscribers_are_told_and_a_broken_one_holds_up_nobody() {
 }
 
 #[tokio::test]
-async fn nothing_is_called_that_the_operator_has_not_named() {
+async fn rejects_callbacks_outside_allow_list() {
     let world = world(&["hooks.example:8080"]);
     for (url, status) in [
         ("http://127.0.0.1:8080/", 403),
@@ -99,7 +99,7 @@ async fn nothing_is_called_that_the_operator_has_not_named() {
         let refused = world.ask(&format!("POST /v2/eventSubscriptions?callbackUrl={url}"), Value::Null).await;
         assert_eq!(refused.status, status, "{url}: {}", refused.text);
         if status == 403 {
-            assert!(refused.text.contains("event_callbacks"), "it says what to do: {}", refused.text);
+            assert!(refused.text.contains("event_callbacks"), "the error names the setting: {}", refused.text);
         }
     }
     assert_eq!(world.ask("DELETE /v2/eventSubscriptions", Value::Null).await.status, 422);

@@ -1,4 +1,4 @@
-//! Long answers come in many chunks, whole and in order, and each app is printed once.
+//! Large responses are streamed in chunks, complete, in order and without duplicates.
 
 use crate::tests::world::{World, app};
 use axum::body::Body;
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tower::ServiceExt;
 
 const N_APPS: usize = 3_000;
-/// What is printed before a chunk is full, and one item more.
+/// The chunk size plus one item.
 const CHUNK_BYTES_MAX: usize = 80 * 1024;
 
 /// A cluster with many apps in two levels of groups.
@@ -31,7 +31,7 @@ fn large() -> World {
     world
 }
 
-/// The chunks of an answer.
+/// Returns the chunks of a response.
 async fn chunks(world: &World, uri: &str) -> Vec<Vec<u8>> {
     let request = Request::builder().uri(uri).body(Body::empty()).unwrap();
     let response = world.router.clone().oneshot(request).await.unwrap();
@@ -58,7 +58,7 @@ fn ids(group: &Value, found: &mut Vec<String>) {
 async fn long_lists_come_in_chunks() {
     let world = large();
     let before = chunks(&world, "/v2/groups/g0?embed=group.pods").await;
-    assert_eq!(before.len(), 1, "what is short comes whole");
+    assert_eq!(before.len(), 1, "a small response is one chunk");
     for uri in [
         "/v2/apps?embed=apps.tasks",
         "/v2/tasks",
@@ -77,12 +77,12 @@ async fn long_lists_come_in_chunks() {
         assert_eq!(found.len(), N_APPS, "{uri}");
         found.sort();
         found.dedup();
-        assert_eq!(found.len(), N_APPS, "{uri}: each once");
+        assert_eq!(found.len(), N_APPS, "{uri}: no duplicates");
     }
 }
 
 #[tokio::test]
-async fn a_reader_that_leaves_ends_the_printing() {
+async fn streamed_list_survives_disconnect_and_is_consistent() {
     let world = large();
     let request = Request::builder().uri("/v2/apps?embed=apps.tasks").body(Body::empty()).unwrap();
     let response = world.router.clone().oneshot(request).await.unwrap();
@@ -90,7 +90,7 @@ async fn a_reader_that_leaves_ends_the_printing() {
     let first = body.frame().await.unwrap().unwrap().into_data().unwrap();
     assert!(first.starts_with(b"{\"apps\":["));
     drop(body);
-    // What changes meanwhile does not change an answer under way: it is one snapshot.
+    // A response in progress uses one snapshot and ignores concurrent changes.
     let request = Request::builder().uri("/v2/apps").body(Body::empty()).unwrap();
     let mut body = world.router.clone().oneshot(request).await.unwrap().into_body();
     let mut text = body.frame().await.unwrap().unwrap().into_data().unwrap().to_vec();

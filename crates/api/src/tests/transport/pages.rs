@@ -1,4 +1,4 @@
-//! Requests that a browser sends for a page that is not ours; and those of everybody else, which go on as they did.
+//! Cross-origin requests from browsers are rejected, and other clients are unaffected.
 
 use crate::Config;
 use crate::testing::Fake;
@@ -15,7 +15,7 @@ const JSON: (&str, &str) = ("content-type", "application/json");
 const FOREIGN: (&str, &str) = ("origin", "https://evil.example");
 const OWN: (&str, &str) = ("origin", "http://ekiden:8080");
 
-/// Every kind of request that changes something, on what is there.
+/// Returns a valid request for each kind of write.
 async fn changes(world: &World) -> Vec<(String, Value)> {
     world.run(app("/a", 1)).await;
     let task = world.tasks("/a").await.remove(0);
@@ -41,7 +41,7 @@ fn text(body: &Value) -> String {
 }
 
 #[tokio::test]
-async fn a_page_from_elsewhere_changes_nothing() {
+async fn rejects_cross_origin_writes() {
     let world = World::new();
     for (line, body) in changes(&world).await {
         let before = world.fake.state().index();
@@ -67,7 +67,7 @@ async fn a_page_from_elsewhere_changes_nothing() {
 }
 
 #[tokio::test]
-async fn a_body_from_a_page_says_what_it_is() {
+async fn browser_requests_need_json_content_type() {
     let world = World::new();
     let body = app("/b", 1).to_string();
     for headers in [&[OWN][..], &[("sec-fetch-site", "same-origin")], &[OWN, ("content-type", "")]] {
@@ -78,7 +78,7 @@ async fn a_body_from_a_page_says_what_it_is() {
 }
 
 #[tokio::test]
-async fn our_own_pages_and_clients_that_are_no_browsers_go_on() {
+async fn accepts_same_origin_and_non_browser_clients() {
     let table: &[Headers] = &[
         &[JSON],
         &[],
@@ -91,12 +91,12 @@ async fn our_own_pages_and_clients_that_are_no_browsers_go_on() {
         let world = World::new();
         for (line, body) in changes(&world).await {
             let answer = world.send(&line, headers, text(&body)).await;
-            // What is not allowed or not there for other reasons is said as ever.
+            // Other errors are acceptable here.
             let refused = [415, 421].contains(&answer.status) || answer.text.contains("a page from elsewhere");
             assert!(!refused, "{line} {headers:?}: {}", answer.text);
         }
     }
-    // `curl -X POST -d ''` names a type by itself.
+    // `curl -X POST -d ''` sends this content type by default.
     let world = World::new();
     world.run(app("/a", 1)).await;
     let form = ("content-type", "application/x-www-form-urlencoded");
@@ -104,7 +104,7 @@ async fn our_own_pages_and_clients_that_are_no_browsers_go_on() {
 }
 
 #[tokio::test]
-async fn the_api_is_called_by_a_name_that_it_has() {
+async fn accepts_only_known_host_names() {
     let hosts = Hosts::new(["m1.pay.example:8080"], &["ekiden.example".to_owned()]);
     let world = World::with(Fake::new(), Config { hosts, ..Config::default() });
     let ask = async |host: &str, path: &str| {
@@ -123,13 +123,13 @@ async fn the_api_is_called_by_a_name_that_it_has() {
 }
 
 #[tokio::test]
-async fn a_page_from_elsewhere_may_lead_to_us_and_cannot_read_along() {
+async fn cross_origin_reads_are_opaque_and_streams_rejected() {
     let world = World::new();
     let from_there = [FOREIGN, ("sec-fetch-site", "cross-site")];
     let (status, headers) = world.head("GET /v2/apps", &from_there).await;
     assert_eq!((status, headers.get("access-control-allow-origin")), (200, None));
     assert_eq!(headers["cross-origin-resource-policy"], "same-origin");
-    assert_eq!(world.head("GET /v2/events", &from_there).await.0, 403, "a stream would take a place");
+    assert_eq!(world.head("GET /v2/events", &from_there).await.0, 403, "a stream would use a subscriber slot");
     let preflight = world.send("OPTIONS /v2/apps", &[FOREIGN, ("access-control-request-method", "PUT")], "").await;
     assert_eq!(preflight.status, 405);
     assert!(preflight.headers.get("access-control-allow-methods").is_none());

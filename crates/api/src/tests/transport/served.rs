@@ -1,4 +1,4 @@
-//! Over real sockets: limits of the server, and members that pass requests on.
+//! Server limits and request forwarding, over real sockets.
 
 use crate::Config;
 use crate::server::{Limits, Port, serve};
@@ -19,11 +19,11 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-/// A world behind a socket of this machine.
+/// A test API that listens on a loopback socket.
 pub(crate) struct Served {
     pub(crate) world: World,
     pub(crate) address: SocketAddr,
-    /// Where other members come.
+    /// Channel for connections from other servers.
     pub(crate) members: mpsc::Sender<FromMember>,
     shutdown: CancellationToken,
     task: tokio::task::JoinHandle<std::io::Result<()>>,
@@ -34,7 +34,7 @@ impl Served {
         Self::showing(None, world, limits).await
     }
 
-    /// One that speaks TLS where there is a certificate.
+    /// Starts a server, with TLS if there is a certificate.
     pub(crate) async fn showing(certificate: Option<Certificate>, world: World, limits: Limits) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -56,7 +56,7 @@ impl Served {
         self.world.fake.set_leadership(Leadership { leading: false, leader_http: leader, this_http });
     }
 
-    /// Sends bytes and reads until the server closes, or nothing comes for a second.
+    /// Sends a raw request and reads until the server closes the connection or a read times out.
     pub(crate) async fn exchange(&self, text: &str) -> String {
         let mut stream = TcpStream::connect(self.address).await.unwrap();
         stream.write_all(text.as_bytes()).await.unwrap();
@@ -86,14 +86,14 @@ pub(crate) fn post(path: &str, body: &str, headers: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_slow_client_is_disconnected_and_an_idle_one_waits_longer() {
+async fn header_timeout_is_shorter_than_idle_timeout() {
     let limits =
         Limits { head_timeout: Duration::from_millis(300), idle_timeout: Duration::from_secs(4), ..Limits::default() };
     let served = Served::start(World::new(), limits).await;
     let mut slow = TcpStream::connect(served.address).await.unwrap();
     slow.write_all(b"GET /ping HTTP/1.1\r\nHo").await.unwrap();
     let started = Instant::now();
-    assert_eq!(slow.read(&mut [0; 64]).await.unwrap_or(0), 0, "closed without an answer");
+    assert_eq!(slow.read(&mut [0; 64]).await.unwrap_or(0), 0, "closed without a response");
     assert!(started.elapsed() < Duration::from_secs(3), "{:?}", started.elapsed());
 
     let mut idle = TcpStream::connect(served.address).await.unwrap();
@@ -109,7 +109,7 @@ async fn a_slow_client_is_disconnected_and_an_idle_one_waits_longer() {
 }
 
 #[tokio::test]
-async fn heads_and_connections_are_bounded() {
+async fn limits_header_size_and_connections() {
     let served = Served::start(World::new(), Limits { connections_per_address_max: 2, ..Limits::default() }).await;
     let many = "X: y\r\n".repeat(200);
     assert!(served.exchange(&get("/ping", &many)).await.starts_with("HTTP/1.1 431"));
@@ -117,7 +117,7 @@ async fn heads_and_connections_are_bounded() {
     let answer = served.exchange(&get("/ping", &long)).await;
     assert!(
         answer.is_empty() || answer.starts_with("HTTP/1.1 431"),
-        "closed, at the latest after its answer: {answer}"
+        "expected a close or a 431: {answer}"
     );
     assert!(served.exchange("nonsense\r\n\r\n").await.starts_with("HTTP/1.1 400"));
 
@@ -125,13 +125,13 @@ async fn heads_and_connections_are_bounded() {
     let mut second = TcpStream::connect(served.address).await.unwrap();
     let third = served.exchange(&get("/ping", "")).await;
     assert!(third.starts_with("HTTP/1.1 200"), "{third}");
-    assert_eq!(first.read(&mut [0; 64]).await.unwrap_or(0), 0, "the one that is idle for longest is closed for it");
+    assert_eq!(first.read(&mut [0; 64]).await.unwrap_or(0), 0, "the longest-idle connection is evicted");
     second.write_all(get("/ping", "").as_bytes()).await.unwrap();
-    assert!(read_all(&mut second).await.starts_with("HTTP/1.1 200"), "the other one is not");
+    assert!(read_all(&mut second).await.starts_with("HTTP/1.1 200"), "the other connection stays open");
 }
 
 #[tokio::test]
-async fn a_client_that_reads_nothing_is_disconnected() {
+async fn disconnects_client_that_does_not_read() {
     let limits = Limits { write_timeout: Duration::from_millis(300), ..Limits::default() };
     let served = Served::start(World::new(), limits).await;
     for n in 0..80 {
@@ -144,13 +144,13 @@ async fn a_client_that_reads_nothing_is_disconnected() {
     stream.peek(&mut [0]).await.unwrap();
     tokio::time::sleep(Duration::from_millis(1500)).await;
     let n = read_all(&mut stream).await.len();
-    assert!(n < 16_000_000, "the answer is cut off: {n} bytes");
+    assert!(n < 16_000_000, "the response is truncated: {n} bytes");
     let whole = served.exchange(&get("/v2/apps", "")).await.len();
-    assert!(whole > 16_000_000, "one who reads gets all: {whole} bytes");
+    assert!(whole > 16_000_000, "a client that reads gets the whole response: {whole} bytes");
 }
 
 #[tokio::test]
-async fn requests_under_way_finish_before_the_server_ends() {
+async fn shutdown_drains_requests_in_progress() {
     let served = Served::start(World::new(), Limits::default()).await;
     let mut stream = TcpStream::connect(served.address).await.unwrap();
     let body = app("/a", 0).to_string();
@@ -159,22 +159,22 @@ async fn requests_under_way_finish_before_the_server_ends() {
     tokio::time::sleep(Duration::from_millis(100)).await;
     served.shutdown.cancel();
     tokio::time::sleep(Duration::from_millis(100)).await;
-    assert!(!served.task.is_finished(), "it waits for the request");
+    assert!(!served.task.is_finished(), "the server waits for the request");
     stream.write_all(body.as_bytes()).await.unwrap();
     assert!(read_all(&mut stream).await.starts_with("HTTP/1.1 201"));
     tokio::time::timeout(Duration::from_secs(5), served.task).await.unwrap().unwrap().unwrap();
 }
 
 #[tokio::test]
-async fn who_has_connected_before_the_server_ends_is_answered() {
+async fn shutdown_serves_accept_backlog() {
     let served = Served::start(World::new(), Limits::default()).await;
     assert!(served.exchange(&get("/ping", "")).await.starts_with("HTTP/1.1 200"));
-    // Linux has taken them in, and the server, which runs on this thread, knows nothing of them.
+    // The kernel has queued these connections, but the server, which runs on this thread, has not accepted them.
     let connected = (0..20).map(|_| std::net::TcpStream::connect(served.address).unwrap());
     let connected: Vec<std::net::TcpStream> = connected.collect();
     served.shutdown.cancel();
     while TcpStream::connect(served.address).await.is_ok() {}
-    // All ask before anybody waits for his answer: their time for it is short, and runs for all at once.
+    // Send all requests before reading any response, because the short grace periods run concurrently.
     for mut stream in &connected {
         std::io::Write::write_all(&mut stream, get("/ping", "").as_bytes()).unwrap();
     }
@@ -187,7 +187,7 @@ async fn who_has_connected_before_the_server_ends_is_answered() {
 }
 
 #[tokio::test]
-async fn a_stand_by_passes_requests_on() {
+async fn follower_forwards_requests() {
     let leader = Served::start(World::new(), Limits::default()).await;
     let follower = Served::start(World::new(), Limits::default()).await;
     leader.leads();
@@ -212,7 +212,7 @@ async fn a_stand_by_passes_requests_on() {
         assert_eq!(leader.world.ask("POST /v2/apps", app(&format!("/b{n}"), 0)).await.status, 201);
     }
     let packed = follower.exchange(&get("/v2/apps", "Accept-Encoding: gzip\r\n")).await;
-    assert_eq!(packed.matches("content-encoding: gzip").count(), 1, "as the leader made it: {packed}");
+    assert_eq!(packed.matches("content-encoding: gzip").count(), 1, "compressed only by the leader: {packed}");
 
     let ping = follower.exchange(&get("/ping", "")).await;
     assert!(ping.starts_with("HTTP/1.1 200") && !ping.contains("x-marathon-via"), "{ping}");
@@ -221,7 +221,7 @@ async fn a_stand_by_passes_requests_on() {
 }
 
 #[tokio::test]
-async fn requests_that_cannot_be_passed_on_are_answered() {
+async fn forwarding_failures_return_502() {
     let one = Served::start(World::new(), Limits::default()).await;
     let other = Served::start(World::new(), Limits::default()).await;
     one.follows(Some(other.address.to_string()));
@@ -245,7 +245,7 @@ async fn requests_that_cannot_be_passed_on_are_answered() {
 }
 
 #[tokio::test]
-async fn who_only_looks_is_answered_by_the_next_leader_when_one_goes_away() {
+async fn read_is_retried_on_next_leader() {
     let served = Served::start(World::new(), Limits::default()).await;
     let leader = TcpListener::bind("127.0.0.1:0").await.unwrap();
     served.follows(Some(leader.local_addr().unwrap().to_string()));
@@ -259,9 +259,9 @@ async fn who_only_looks_is_answered_by_the_next_leader_when_one_goes_away() {
 }
 
 #[tokio::test]
-async fn who_waits_for_a_leader_that_fell_silent_is_told_when_another_one_leads() {
+async fn write_to_frozen_leader_fails_after_leader_change() {
     let served = Served::start(World::new(), Limits::default()).await;
-    // Its machine stands still: connections are taken, and nothing is said.
+    // A frozen host: it accepts connections but never responds.
     let leader = TcpListener::bind("127.0.0.1:0").await.unwrap();
     served.follows(Some(leader.local_addr().unwrap().to_string()));
     let falls_silent = async {
@@ -271,11 +271,11 @@ async fn who_waits_for_a_leader_that_fell_silent_is_told_when_another_one_leads(
     };
     let request = get("/v2/apps/a", "").replacen("GET", "DELETE", 1);
     let (answer, _held) = tokio::join!(served.exchange(&request), falls_silent);
-    assert!(answer.starts_with("HTTP/1.1 502") && answer.contains("The leader fell silent"), "{answer}");
+    assert!(answer.starts_with("HTTP/1.1 502") && answer.contains("The leader stopped responding"), "{answer}");
 }
 
 #[tokio::test]
-async fn each_member_says_how_it_is_and_a_silent_one_is_listed_with_the_reason() {
+async fn lists_servers_including_unreachable_ones() {
     let other = Served::start(World::new(), Limits::default()).await;
     other.follows(None);
     let gone = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
@@ -300,5 +300,5 @@ async fn each_member_says_how_it_is_and_a_silent_one_is_listed_with_the_reason()
     assert_eq!(find(gone)["status"], "unreachable");
     assert!(find(gone)["reason"].as_str().unwrap().contains("refused"), "{answer}");
     assert_eq!(find(gone).get("state"), None);
-    assert_eq!(find(gone)["id"], 7, "by which it is removed");
+    assert_eq!(find(gone)["id"], 7, "the ID is needed to remove it");
 }

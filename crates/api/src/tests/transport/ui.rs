@@ -1,4 +1,4 @@
-//! The web UI's files: what browsers get of them, and what stays as it was for everybody else.
+//! Serving the web UI to browsers, without affecting other clients.
 
 use super::served::{Served, get};
 use crate::Config;
@@ -24,7 +24,7 @@ fn pack(text: &str) -> &'static [u8] {
     encoder.finish().unwrap().leak()
 }
 
-/// A program with a UI of two files.
+/// Returns an API with a UI of two files.
 fn built() -> World {
     let assets = vec![
         Asset { name: PAGE, hash: "0123456789abcdef", gzip: pack(TEXT) },
@@ -38,7 +38,7 @@ async fn see(world: &World, line: &str) -> Answer {
 }
 
 #[tokio::test]
-async fn browsers_get_the_page_at_every_address_of_the_ui() {
+async fn serves_index_page_for_every_ui_path() {
     let world = built();
     for line in ["GET /", "GET /ui", "GET /ui/", "GET /ui/apps", "GET /ui/app/pay/api", "GET /ui/nodes?view=table"] {
         let answer = see(&world, line).await;
@@ -51,7 +51,7 @@ async fn browsers_get_the_page_at_every_address_of_the_ui() {
 }
 
 #[tokio::test]
-async fn others_get_what_they_got() {
+async fn non_ui_requests_are_unaffected() {
     let world = built();
     for accept in ["*/*", "application/json", "text/plain", "application/json, */*;q=0.5"] {
         let answer = world.send("GET /", &[("accept", accept)], "").await;
@@ -66,7 +66,7 @@ async fn others_get_what_they_got() {
 }
 
 #[tokio::test]
-async fn files_are_kept_for_good_and_the_page_is_asked_for_anew() {
+async fn assets_are_immutable_and_page_is_revalidated() {
     let world = built();
     let script = see(&world, "GET /ui/assets/main-1a2b.js").await;
     assert_eq!((script.status, script.text.as_str()), (200, SCRIPT));
@@ -87,7 +87,7 @@ async fn files_are_kept_for_good_and_the_page_is_asked_for_anew() {
         let other = world.send(line, &[BROWSER, ("if-none-match", "\"other\"")], "").await;
         assert_eq!(other.status, 200, "{line}");
     }
-    // A path that climbs is refused before any route is looked for.
+    // Path traversal is rejected before routing.
     for (missing, status) in [
         ("GET /ui/assets/main-0000.js", 404),
         ("GET /ui/assets/index.html", 404),
@@ -99,7 +99,7 @@ async fn files_are_kept_for_good_and_the_page_is_asked_for_anew() {
 }
 
 #[tokio::test]
-async fn the_ui_runs_nothing_but_itself_and_in_nobodys_frame() {
+async fn sets_strict_security_headers() {
     let world = built();
     for line in ["GET /", "GET /ui/apps", "GET /ui/assets/main-1a2b.js"] {
         let answer = see(&world, line).await;
@@ -115,7 +115,7 @@ async fn the_ui_runs_nothing_but_itself_and_in_nobodys_frame() {
 }
 
 #[tokio::test]
-async fn a_program_without_the_ui_says_how_it_gets_it() {
+async fn binary_without_ui_explains_how_to_build_it() {
     let world = World::new();
     for line in ["GET /", "GET /ui/", "GET /ui/apps"] {
         let answer = see(&world, line).await;
@@ -127,7 +127,7 @@ async fn a_program_without_the_ui_says_how_it_gets_it() {
 }
 
 #[tokio::test]
-async fn every_member_serves_the_ui_by_itself() {
+async fn serves_ui_without_leader() {
     let served = Served::start(built(), Limits::default()).await;
     served.follows(None);
     let answer = served.exchange(&get("/", "Accept: text/html\r\n")).await;
@@ -135,7 +135,7 @@ async fn every_member_serves_the_ui_by_itself() {
 }
 
 #[tokio::test]
-async fn writes_of_the_ui_pass_at_whatever_name_it_was_opened() {
+async fn same_origin_writes_work_for_any_host_name() {
     for (host, origin) in [
         ("127.0.0.1:8080", "http://127.0.0.1:8080"),
         ("localhost:8080", "http://localhost:8080"),
@@ -148,7 +148,7 @@ async fn writes_of_the_ui_pass_at_whatever_name_it_was_opened() {
             ("content-type", "application/json"),
             ("accept", "application/json"),
         ];
-        // What the target names goes before the header `Host`.
+        // An absolute request URL takes precedence over `Host`.
         let line = format!("POST http://{host}/v2/apps");
         let answer = world.send(&line, &headers, app("/a", 1).to_string()).await;
         assert_eq!(answer.status, 201, "{origin}: {}", answer.text);
@@ -159,7 +159,7 @@ async fn writes_of_the_ui_pass_at_whatever_name_it_was_opened() {
 }
 
 #[tokio::test]
-async fn a_page_reads_the_stream_of_events_of_its_own_member() {
+async fn follower_proxies_event_stream_for_browsers() {
     let leader = Served::start(World::new(), Limits::default()).await;
     let follower = Served::start(World::new(), Limits::default()).await;
     leader.leads();
@@ -170,11 +170,11 @@ async fn a_page_reads_the_stream_of_events_of_its_own_member() {
     let elsewhere = "Accept: text/event-stream\r\nSec-Fetch-Site: cross-site\r\n";
     assert!(follower.exchange(&get("/v2/events", elsewhere)).await.starts_with("HTTP/1.1 403"));
     let client = follower.exchange(&get("/v2/events", "Accept: text/event-stream\r\n")).await;
-    assert!(client.starts_with("HTTP/1.1 302"), "clients of Marathon are sent there, as ever: {client}");
+    assert!(client.starts_with("HTTP/1.1 302"), "Marathon clients are redirected: {client}");
 }
 
 #[tokio::test]
-async fn a_stream_that_is_passed_on_does_not_hold_up_a_members_end() {
+async fn proxied_stream_does_not_block_shutdown() {
     let leader = Served::start(World::new(), Limits::default()).await;
     let world = World::new();
     let end = world.shutdown.clone();
@@ -191,5 +191,5 @@ async fn a_stream_that_is_passed_on_does_not_hold_up_a_members_end() {
     }
     end.cancel();
     tokio::time::timeout(Duration::from_secs(10), stream.read_to_end(&mut text)).await.unwrap().unwrap();
-    assert!(text.ends_with(b"0\r\n\r\n"), "ended as streams end: {}", String::from_utf8_lossy(&text));
+    assert!(text.ends_with(b"0\r\n\r\n"), "the stream ends cleanly: {}", String::from_utf8_lossy(&text));
 }
