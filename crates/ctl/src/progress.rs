@@ -119,7 +119,7 @@ impl Reasons {
 /// Strips the parts of a reason that change over time: counts, seconds, addresses, IDs, and the health check that
 /// happened to precede a crash. App IDs are kept.
 fn pattern(reason: &str) -> String {
-    let reason = reason.split_once("; its last health check").map_or(reason, |it| it.0);
+    let reason = reason.split_once("; last health check").map_or(reason, |it| it.0);
     let is_stable = |word: &&str| word.starts_with('/') || !word.contains(|it: char| it.is_ascii_digit());
     reason.split(' ').filter(is_stable).collect::<Vec<_>>().join(" ")
 }
@@ -137,7 +137,7 @@ mod tests {
             ("/web1: delayed for 9 s more", false),
             ("/web1: are starting", false),
             ("/web2: are starting", true),
-            ("exited with code 1; its last health check: refused", true),
+            ("exited with code 1; last health check: refused", true),
             ("exited with code 1", false),
             ("cannot start 00e1-af3c", true),
             ("cannot start 00e1-bd70", false),

@@ -223,10 +223,11 @@ fn recover(RecoverArgs { dir, yes }: &RecoverArgs) -> anyhow::Result<()> {
     let others: Vec<String> = remains.others().iter().map(u64::to_string).collect();
     ensure!(!others.is_empty(), "server {id} is already the only server in its cluster; start it normally");
     say(&format!(
-        "Server {id} of cluster `{cluster}` has the log up to term {}, entry {}, written at {}, with {} \
-         instances.\nWrites acknowledged after that will be lost. If another server's data directory survives, run \
-         this command there too and recover the one with the highest term, then the highest entry.\nServers {} will \
-         be removed from the cluster. They must be stopped now, and will be rejected if they come back.\n",
+        "Server {id} of cluster `{cluster}` has the log up to term {}, entry {}, written at {}, with {} instances.\n\
+         Writes acknowledged after that will be lost. If another server's data directory survives, run this command \
+         there too and recover the one with the highest term, then the highest entry.\n\
+         Servers {} will be removed from the cluster. They must be stopped now, and will be rejected if they come \
+         back.\n",
         last.term,
         last.index,
         wire::time::print(remains.time()),

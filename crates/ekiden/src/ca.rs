@@ -59,9 +59,9 @@ fn show(data_dir: &Path) -> anyhow::Result<()> {
     let all = authority.fingerprints();
     if let (Some(alone_from), [earlier @ .., _]) = (authority.alone_from(), &all[..]) {
         say(&format!(
-            "This CA replaces {}, which is trusted until {}. Before then:\n- give clients the new fingerprint, or \
-             the certificates below if they use a CA file;\n- bring offline hosts back online, or they will need a \
-             new join token.\n",
+            "This CA replaces {}, which is trusted until {}. Before then:\n\
+             - give clients the new fingerprint, or the certificates below if they use a CA file;\n\
+             - bring offline hosts back online, or they will need a new join token.\n",
             earlier.join(" and "),
             identity::shown(alone_from)
         ));

@@ -22,9 +22,10 @@ pub(crate) struct Cli {
 }
 
 const AFTER_HELP: &str = "\
-Try it: `ekiden dev --data-dir ~/.ekiden-dev` in one terminal; in another `ekiden init web --image nginx --port 80` and `ekiden deploy --wait`.
+To get started, run `ekiden dev --data-dir ~/.ekiden-dev`. In another terminal, run \
+`ekiden init web --image nginx --port 80` and `ekiden deploy --wait`.
 
-`ekiden help exit-codes` says what each exit code means, `ekiden help app-file` what can stand in an app file.";
+See `ekiden help exit-codes` for the exit codes and `ekiden help app-file` for the keys of an app file.";
 
 /// All top-level commands.
 #[derive(Debug, Subcommand)]

@@ -160,9 +160,14 @@ fn welcome(listen: SocketAddr, data_dir: &Path) -> String {
     let url = format!("http://{listen}");
     let option = if url == "http://127.0.0.1:8080" { String::new() } else { format!(" --url {url}") };
     format!(
-        "\nEkiden is running at {url}\n  web UI        {url}/\n  data          {}\n  deploy        ekiden init web \
-         --image nginx --port 80 && ekiden{option} deploy --wait\n  list apps     ekiden{option} app list\n  \
-         Marathon API  curl {url}/v2/apps\n  stop          Ctrl-C; containers keep running\n\n",
+        "\n\
+         Ekiden is running at {url}\n  \
+         web UI        {url}/\n  \
+         data          {}\n  \
+         deploy        ekiden init web --image nginx --port 80 && ekiden{option} deploy --wait\n  \
+         list apps     ekiden{option} app list\n  \
+         Marathon API  curl {url}/v2/apps\n  \
+         stop          Ctrl-C; containers keep running\n\n",
         data_dir.display()
     )
 }

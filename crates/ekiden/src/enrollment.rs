@@ -28,8 +28,8 @@ pub(crate) async fn server(config: &ServerConfig, rpc: &TcpListener) -> anyhow::
     let is_alone = listed == [*id];
     if is_alone && claim.founders != listed {
         let problem = format!(
-            "{} has no certificate, but belongs to a cluster with other servers\nRestore its `identity` directory or \
-             its [[servers]] list, or replace this server",
+            "{} has no certificate, but belongs to a cluster with other servers\n\
+             Restore its `identity` directory or its [[servers]] list, or replace this server",
             data_dir.display()
         );
         return Err(Violations::one("data_dir", problem).into());

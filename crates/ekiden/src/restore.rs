@@ -52,10 +52,11 @@ pub(crate) fn restore(RestoreArgs { file, dir, without_keys }: &RestoreArgs) -> 
     authority.papers(&Subject { cluster: cluster.clone(), role: Role::Member(id), since: 0 }, now)?.store(data_dir)?;
     say(&format!(
         "This host is now server {id}, the only server of cluster `{cluster}`. Restored the state of {}: apps {}, \
-         instances {}, nodes {}.\n- Stop all other servers and empty their data directories. Join them again once \
-         this server is the leader.\n- Remove `id` and the list of servers from server.toml, if present, then run \
-         `ekiden server --config FILE`\n- Containers launched after the snapshot keep running and stay discoverable: \
-         `ekiden orphan list`\n- Deployments that were in progress are paused: `ekiden deployment list`\n",
+         instances {}, nodes {}.\n\
+         - Stop all other servers and empty their data directories. Join them again once this server is the leader.\n\
+         - Remove `id` and the list of servers from server.toml, if present, then run `ekiden server --config FILE`\n\
+         - Containers launched after the snapshot keep running and stay discoverable: `ekiden orphan list`\n\
+         - Deployments that were in progress are paused: `ekiden deployment list`\n",
         content.head.time,
         content.apps.len(),
         content.n_instances,
@@ -77,10 +78,12 @@ pub(crate) fn restore(RestoreArgs { file, dir, without_keys }: &RestoreArgs) -> 
 fn missing(data_dir: &Path, why: &str) -> String {
     let dir = data_dir.display();
     format!(
-        "nothing was restored: {why}\nSnapshots do not contain keys. Unpack your latest backup of the keys:\n  tar \
-         -C {dir} -xf ekiden-keys.tar\nIf a server's data directory survives, you can create that backup from it:\n  \
-         tar -C THAT_DIRECTORY -cf ekiden-keys.tar secret-keys identity/authority.pem\nIf the keys are lost, use \
-         `--without-keys` to restore with new ones"
+        "nothing was restored: {why}\n\
+         Snapshots do not contain keys. Unpack your latest backup of the keys:\n  \
+         tar -C {dir} -xf ekiden-keys.tar\n\
+         If a server's data directory survives, you can create that backup from it:\n  \
+         tar -C THAT_DIRECTORY -cf ekiden-keys.tar secret-keys identity/authority.pem\n\
+         If the keys are lost, use `--without-keys` to restore with new ones"
     )
 }
 

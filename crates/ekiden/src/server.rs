@@ -45,10 +45,12 @@ pub(crate) fn prepare(args: ServerArgs) -> Result<((ServerConfig, Option<Identit
     if identity.is_none() && (joined.is_some() || (members.len() > 1 && !is_trusted)) {
         let dir = crate::leftovers::shell_word(&data_dir.to_string_lossy());
         return Err(wrong(format!(
-            "{dir} has no certificate, and this server is one of several\nOn the first server of a new cluster, run: \
-             ekiden server init --data-dir {dir} --cluster {cluster} --id {id}\nFor any other server, run this on \
-             the first one, then run its output here: ekiden server join-token member --id {id}\nOn a trusted \
-             network, you can set insecure_network = true on all servers instead"
+            "{dir} has no certificate, and this server is one of several\n\
+             On the first server of a new cluster, run: ekiden server init --data-dir {dir} --cluster {cluster} --id \
+             {id}\n\
+             For any other server, run this on the first one, then run its output here: ekiden server join-token \
+             member --id {id}\n\
+             On a trusted network, you can set insecure_network = true on all servers instead"
         )));
     }
     enrollment.is_first_start = joined.is_none() && identity::address_of(data_dir).is_none();

@@ -576,20 +576,20 @@ mod tests {
         };
         let expect = "\
 error: the configuration has 14 problems
-  listen: `nowhere` is no address to listen on: write IP:port, such as 127.0.0.1:8080
-  data_dir: say where the log and the snapshots are to be kept
-  advertise: the list of members says where this one is reached: leave this out
-  members: there are 8, and must be 1 to 7
-  members, 1: http: `b` cannot be dialled: write host:port, such as 10.0.0.1:8080
-  members, 1: link: `:1` cannot be dialled: write host:port, such as 10.0.0.1:8080
-  members, 1: http: `b:0` cannot be dialled: write host:port, such as 10.0.0.1:8080
-  members: 1 is there twice
-  id: member 4 is not in the list of members
-  tick_ms: is 5, and must be 10 to 1000
-  snapshot_every: is 1, and must be at least 100
-  node_loss_after: `soon` is no duration: write 90s, 10m or 1h30m
-  cluster: must have 1 to 63 characters
-  log: `==` is no filter: invalid filter directive
+  listen: `nowhere` is not a listen address; use IP:port, such as 127.0.0.1:8080
+  data_dir: is required; set the directory for the Raft log and snapshots
+  advertise: cannot be combined with a list of servers, which already has this server's address
+  members: lists 8 servers, but must list 1 to 7
+  members, 1: http: `b` is not a valid address; use host:port, such as 10.0.0.1:8080
+  members, 1: link: `:1` is not a valid address; use host:port, such as 10.0.0.1:8080
+  members, 1: http: `b:0` is not a valid address; use host:port, such as 10.0.0.1:8080
+  members: ID 1 is listed twice
+  id: server 4 is not in the list of servers
+  tick_ms: must be between 10 and 1000, got 5
+  snapshot_every: must be at least 100, got 1
+  node_loss_after: invalid duration `soon`; use a value such as 90s, 10m or 1h30m
+  cluster: must be 1 to 63 characters long
+  log: `==` is not a valid log filter: invalid filter directive
 ";
         assert_eq!(problems(args), expect);
     }
@@ -631,7 +631,7 @@ error: the configuration has 14 problems
     fn advertises_listen_address_by_default() {
         let args =
             ServerArgs { data_dir: Some("/x".into()), listen: Some("0.0.0.0:80".to_owned()), ..ServerArgs::default() };
-        assert!(problems(args.clone()).contains("advertise: it listens on all addresses"));
+        assert!(problems(args.clone()).contains("advertise: is required when listening on all addresses"));
         let (config, _) = ServerArgs { advertise: Some("me".to_owned()), ..args }.check().unwrap();
         assert_eq!(config.member.members[&1], Member { link: "me:4800".to_owned(), http: "me:80".to_owned(), disk: 0 });
     }

@@ -80,7 +80,7 @@ fn three_servers_and_an_agent_join_with_tokens() {
 
     says(&["server", "init", "--config", &configure(0)]).unwrap();
     let (_, said) = says(&["server", "init", "--data-dir", &first]).unwrap_err();
-    assert!(said.contains("is member 1 of cluster `ekiden` already"), "{said}");
+    assert!(said.contains("already belongs to member 1 of cluster `ekiden`"), "{said}");
     let line = says(&["server", "invite", "--data-dir", &first, "agent"]).unwrap();
     assert!(line.starts_with("ekiden agent join HOST:4800 --token "), "the address is unknown before the first start: {line}");
     let mut running = vec![start(0)];
@@ -100,7 +100,7 @@ fn three_servers_and_an_agent_join_with_tokens() {
     let line = invite(&["member", "--id", "2"]);
     typed(&line, &second).unwrap();
     let (_, said) = typed(&line, &path("thief")).unwrap_err();
-    assert!(said.contains("was used already"), "{said}");
+    assert!(said.contains("was already used"), "{said}");
     running.push(start(1));
     eventually("two of three servers elect a leader", || {
         let answer = ask(apis[1], "/v2/leader")?;
@@ -129,7 +129,7 @@ fn three_servers_and_an_agent_join_with_tokens() {
     std::fs::rename(path("2"), path("1")).unwrap();
     let (code, said) = says(&["server", "--config", &configure(1)]).unwrap_err();
     assert!(
-        code == 78 && said.contains("is member 3 of cluster `ekiden`, and the configuration says member 2"),
+        code == 78 && said.contains("belongs to member 3 of cluster `ekiden`, but the configuration specifies member 2"),
         "{said}"
     );
 }

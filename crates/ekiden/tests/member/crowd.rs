@@ -32,7 +32,7 @@ fn serves_with_more_connections_than_file_limit() {
         drop(crowd);
     }
     let log = std::fs::read_to_string(member.log()).unwrap();
-    assert!(!log.contains("could not be accepted"), "the server must not run out of file descriptors: {log}");
+    assert!(!log.contains("cannot accept connection"), "the server must not run out of file descriptors: {log}");
 }
 
 #[test]

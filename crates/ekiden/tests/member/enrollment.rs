@@ -122,7 +122,7 @@ fn single_server_enrolls_loopback_agents_until_it_has_a_token() {
     let join = says(&["server", "invite", "agent", "--config", &cluster.config(1)]).unwrap();
     says(&join.split_whitespace().skip(1).chain(["--config", &late]).collect::<Vec<_>>()).unwrap();
     let _late = cluster.agent("late");
-    cluster.wait_for_log("late", "agent starts");
+    cluster.wait_for_log("late", "agent starting");
 }
 
 #[test]
@@ -186,7 +186,7 @@ fn local_commands_read_the_configuration_file_and_flags_override_it() {
     says(&["server", "init", "--config", &config]).unwrap();
     for command in [&["init"][..], &["join", "127.0.0.1:1", "--token", "x"], &["restore", "none"]] {
         let (_, error) = says(&[&["server"], command, &["--config", &config]].concat()).unwrap_err();
-        assert!(error.contains("server-2 is member 2 of cluster `shop` already"), "{command:?}: {error}");
+        assert!(error.contains("server-2 already belongs to member 2 of cluster `shop`"), "{command:?}: {error}");
     }
     for command in [&["ca"][..], &["rekey"], &["invite", "member"]] {
         says(&[&["server"], command, &["--config", &config]].concat()).unwrap();
@@ -195,7 +195,7 @@ fn local_commands_read_the_configuration_file_and_flags_override_it() {
     let other = cluster.path("other");
     says(&["server", "init", "--config", &config, "--data-dir", &other, "--id", "3"]).unwrap();
     let (_, error) = says(&["server", "init", "--data-dir", &other]).unwrap_err();
-    assert!(error.contains("is member 3 of cluster `shop`"), "{error}");
+    assert!(error.contains("belongs to member 3 of cluster `shop`"), "{error}");
 
     let (code, error) = says(&["server", "init", "--config", &cluster.path("missing.toml")]).unwrap_err();
     assert!(code == 78 && error.contains("cannot read"), "{code}: {error}");

@@ -110,7 +110,7 @@ error: unknown field `instnaces`
         assert_eq!(refuse("ekiden.yaml", text, std::slice::from_ref(&fault)).to_string(), expect);
         let other = Fault::new(Place::default(), "there is no app");
         let expect = "\
-error: 2 things are wrong in ekiden.yaml
+error: 2 errors in ekiden.yaml
   ekiden.yaml:3:2: unknown field `instnaces`
      3 |  instnaces: 3
        |  ^^^^^^^^^ did you mean `instances`?

@@ -463,11 +463,11 @@ mod tests {
     #[test]
     fn reports_syntax_errors_with_positions() {
         for (text, what, line, column) in [
-            ("{\"a\": 0.5.}", "this is no JSON: expected `,` or `}`", 1, 10),
-            ("a: 1\na: 2\n", "`a` is there twice", 2, 1),
-            ("{\"a\": 1, \"a\": 2}", "`a` is there twice", 1, 10),
-            ("a:\n  b: 1\n c: 2\n", "this is no YAML: while parsing a block mapping, did not find expected key", 3, 2),
-            ("a: 1\n---\nb: 1\n", "a file has one document: write one file for each", 3, 1),
+            ("{\"a\": 0.5.}", "invalid JSON: expected `,` or `}`", 1, 10),
+            ("a: 1\na: 2\n", "`a` is defined twice", 2, 1),
+            ("{\"a\": 1, \"a\": 2}", "`a` is defined twice", 1, 10),
+            ("a:\n  b: 1\n c: 2\n", "invalid YAML: while parsing a block mapping, did not find expected key", 3, 2),
+            ("a: 1\n---\nb: 1\n", "multiple YAML documents are not supported; use one file for each", 3, 1),
         ] {
             let fault = parse(text).unwrap_err();
             assert_eq!((&*fault.what, fault.at.line, fault.at.column), (what, line, column), "{text}");

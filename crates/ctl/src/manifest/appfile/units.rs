@@ -114,7 +114,7 @@ mod tests {
         {
             assert_eq!(read(mebibytes, yaml), Ok(expect), "{yaml}");
         }
-        assert_eq!(read(mebibytes, "512M").unwrap_err(), "`512M` may mean a thousand or 1024: write 512MiB");
+        assert_eq!(read(mebibytes, "512M").unwrap_err(), "`512M` is ambiguous (1000 or 1024); write 512MiB");
         for yaml in ["much", "MiB", "[1]", "1.2.3MiB", "5 parsecs"] {
             assert!(read(mebibytes, yaml).is_err(), "{yaml}");
         }

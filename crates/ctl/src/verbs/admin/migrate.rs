@@ -44,9 +44,12 @@ pub struct Migrate {
     wait: Wait,
 }
 
-const AFTER_HELP: &str = "Marathon is only read. Nothing changes in Ekiden until you confirm or pass --yes, and existing apps are \
-         left alone unless you pass --update, so the command is safe to repeat.\n\nA bare token is sent in the DC/OS \
-         format; prefix other tokens with `Bearer `. Exit code 65 means that something could not be migrated.";
+const AFTER_HELP: &str = "\
+Marathon is only read. Nothing changes in Ekiden until you confirm or pass --yes, and existing apps are left alone \
+unless you pass --update, so the command is safe to repeat.
+
+A bare token is sent in the DC/OS format; prefix other tokens with `Bearer `. Exit code 65 means that something could \
+not be migrated.";
 
 impl Migrate {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

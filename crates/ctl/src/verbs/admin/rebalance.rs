@@ -30,9 +30,10 @@ pub struct Rebalance {
     timeout: Duration,
 }
 
-const AFTER_HELP: &str = "Ekiden never rebalances automatically. This command first shows which instances would move where and why, \
-         and which cannot move. Each instance stops only once its replacement is healthy, so no app drops below its \
-         desired count. The exit code is 8 if further moves would still help at the end.";
+const AFTER_HELP: &str = "\
+Ekiden never rebalances automatically. This command first shows which instances would move where and why, and which \
+cannot move. Each instance stops only once its replacement is healthy, so no app drops below its desired count. The \
+exit code is 8 if further moves would still help at the end.";
 
 impl Rebalance {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

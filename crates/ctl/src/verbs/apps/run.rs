@@ -57,10 +57,14 @@ pub struct Run {
     force: bool,
 }
 
-const AFTER_HELP: &str = "Prints the output of the job or command and exits with its exit code. A one-off command runs on any node, \
-         in a temporary group. It gets the app's secrets, networks and host volumes, but not its ports, health \
-         checks or persistent volumes.\n\n  ekiden run /pay/backup                     run a job now\n  ekiden run \
-         /pay/api -- ./manage.py check   run a one-off command\n";
+const AFTER_HELP: &str = "\
+Prints the output of the job or command and exits with its exit code. A one-off command runs on any node, in a \
+temporary group. It gets the app's secrets, networks and host volumes, but not its ports, health checks or persistent \
+volumes.
+
+  ekiden run /pay/backup                     run a job now
+  ekiden run /pay/api -- ./manage.py check   run a one-off command
+";
 
 fn variable(typed: &str) -> std::result::Result<(String, String), String> {
     match typed.split_once('=') {

@@ -26,9 +26,10 @@ pub struct Audit {
     tail: u32,
 }
 
-const AFTER_HELP: &str = "Servers keep the audit log for months, in the `history` directory under their data directory. Each entry is \
-         a JSON line that ends with a hash of all earlier entries. If you cannot trust the servers' disks, ship the \
-         lines to another system as they are written.";
+const AFTER_HELP: &str = "\
+Servers keep the audit log for months, in the `history` directory under their data directory. Each entry is a JSON \
+line that ends with a hash of all earlier entries. If you cannot trust the servers' disks, ship the lines to another \
+system as they are written.";
 
 impl Audit {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

@@ -21,9 +21,10 @@ pub struct Flow {
     days: u32,
 }
 
-const AFTER_HELP: &str = "The stages of a release are: `build`, from commit to release; `tests`, until it is promoted; `lock`, \
-         waiting for locks; `place`, waiting for nodes; `start`, pulling images and starting containers; `health`, \
-         until instances are healthy; and `rest`, replacing the remaining instances.";
+const AFTER_HELP: &str = "\
+The stages of a release are: `build`, from commit to release; `tests`, until it is promoted; `lock`, waiting for \
+locks; `place`, waiting for nodes; `start`, pulling images and starting containers; `health`, until instances are \
+healthy; and `rest`, replacing the remaining instances.";
 
 impl Flow {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

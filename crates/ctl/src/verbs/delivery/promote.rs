@@ -35,8 +35,9 @@ pub struct Promote {
     wait: Wait,
 }
 
-const AFTER_HELP: &str = "Deploys the release's app file with the environment's overrides and exactly the released images. To roll \
-         back, promote an older release. `ekiden release stats` shows how long releases take, by stage.";
+const AFTER_HELP: &str = "\
+Deploys the release's app file with the environment's overrides and exactly the released images. To roll back, \
+promote an older release. `ekiden release stats` shows how long releases take, by stage.";
 
 impl Promote {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

@@ -31,8 +31,9 @@ enum Form {
     Marathon,
 }
 
-const AFTER_HELP: &str = "The output is equivalent to the input. Fields that have their default value, as in the output of `ekiden \
-         app show -o json`, are omitted. If the file has `environments`, only the one that --env selects is applied.";
+const AFTER_HELP: &str = "\
+The output is equivalent to the input. Fields that have their default value, as in the output of `ekiden app show -o \
+json`, are omitted. If the file has `environments`, only the one that --env selects is applied.";
 
 impl Convert {
     pub(crate) fn run(&self, session: &mut Session<'_>) -> Result<()> {

@@ -32,10 +32,12 @@ pub struct Deploy {
     wait: Wait,
 }
 
-const AFTER_HELP: &str = "The file is an app's complete definition: omitted fields revert to their defaults. All apps go into one \
-         deployment, and either all are accepted or none.\n\nEkiden records the commit and build, which it detects \
-         from the variables of CircleCI, GitHub Actions, GitLab CI, Buildkite and Jenkins, and from the Git work \
-         tree. `ekiden app versions ID` shows them.";
+const AFTER_HELP: &str = "\
+The file is an app's complete definition: omitted fields revert to their defaults. All apps go into one deployment, \
+and either all are accepted or none.
+
+Ekiden records the commit and build, which it detects from the variables of CircleCI, GitHub Actions, GitLab CI, \
+Buildkite and Jenkins, and from the Git work tree. `ekiden app versions ID` shows them.";
 
 impl Deploy {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

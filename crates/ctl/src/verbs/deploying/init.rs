@@ -47,10 +47,15 @@ pub struct Init {
     force: bool,
 }
 
-const AFTER_HELP: &str = "If this directory has a Dockerfile, the port and health check are read from it.\n\n  ekiden init web \
-         --image nginx --port 80\n  ekiden init --from compose.yaml\n  ekiden init --template backend hello\n\nIn a \
-         project generated from a template, `ekiden init --update` merges later template changes with your own. \
-         Conflicts get Git-style markers.";
+const AFTER_HELP: &str = "\
+If this directory has a Dockerfile, the port and health check are read from it.
+
+  ekiden init web --image nginx --port 80
+  ekiden init --from compose.yaml
+  ekiden init --template backend hello
+
+In a project generated from a template, `ekiden init --update` merges later template changes with your own. Conflicts \
+get Git-style markers.";
 
 impl Init {
     pub(crate) fn run(&self, session: &mut Session<'_>) -> Result<()> {

@@ -19,9 +19,10 @@ pub struct Lock {
     terms: Terms,
 }
 
-const AFTER_HELP: &str = "A lock expires after 2 hours, or after --ttl, which can be up to a week. Its owner can renew it by running \
-         the command again. Failed instances of a locked app are still replaced. A blocked command exits with code 6 \
-         and prints the lock's owner, reason and expiry.";
+const AFTER_HELP: &str = "\
+A lock expires after 2 hours, or after --ttl, which can be up to a week. Its owner can renew it by running the \
+command again. Failed instances of a locked app are still replaced. A blocked command exits with code 6 and prints \
+the lock's owner, reason and expiry.";
 
 /// The options of a lock or pin.
 #[derive(Clone, Debug, Args)]

@@ -6,7 +6,7 @@ use crate::error::Result;
 use crate::text;
 use clap::Args;
 
-/// Pin an app or pod to its current definition. Nobody can change it until it is unpinned.
+/// Pin an app or pod to its current definition. Changes are rejected until it is unpinned.
 #[derive(Clone, Debug, Args)]
 pub struct Pin {
     /// The app or pod, such as /demo/web

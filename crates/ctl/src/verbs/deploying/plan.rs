@@ -26,9 +26,9 @@ pub struct Plan {
     detailed_exit_code: bool,
 }
 
-const AFTER_HELP: &str = "The server simulates the deployment on a copy of the cluster state, using the real scheduling rules. The \
-         plan shows where instances would be placed, how many are replaced at a time, and what the deployment would \
-         wait for.";
+const AFTER_HELP: &str = "\
+The server simulates the deployment on a copy of the cluster state, using the real scheduling rules. The plan shows \
+where instances would be placed, how many are replaced at a time, and what the deployment would wait for.";
 
 impl Plan {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

@@ -33,10 +33,12 @@ pub struct Rollback {
     wait: Wait,
 }
 
-const AFTER_HELP: &str = "Restores the version's definition and keeps the current instance count. Run `ekiden unpin ID` to allow \
-         changes again.\n\nFor a group, every app that the group's last change touched returns to its definition \
-         from before that change, in one deployment. Apps that the change created keep running. A rollback does not \
-         undo migrations, and does not run release commands or jobs that have already succeeded.";
+const AFTER_HELP: &str = "\
+Restores the version's definition and keeps the current instance count. Run `ekiden unpin ID` to allow changes again.
+
+For a group, every app that the group's last change touched returns to its definition from before that change, in one \
+deployment. Apps that the change created keep running. A rollback does not undo migrations, and does not run release \
+commands or jobs that have already succeeded.";
 
 impl Rollback {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

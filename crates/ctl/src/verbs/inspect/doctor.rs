@@ -23,8 +23,8 @@ pub struct Doctor {
     local: bool,
 }
 
-const AFTER_HELP: &str = "✓ marks a passed check, ! a warning and ✗ a problem. The exit code is 1 if there are problems, and 0 \
-         otherwise.";
+const AFTER_HELP: &str = "\
+✓ marks a passed check, ! a warning and ✗ a problem. The exit code is 1 if there are problems, and 0 otherwise.";
 
 impl Doctor {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

@@ -37,8 +37,9 @@ pub struct Events {
     after: Option<String>,
 }
 
-const AFTER_HELP: &str = "With --follow, a broken stream reconnects to any available server and resumes after the last event. `-o \
-         json` prints each event as one line of JSON. For Marathon's events, use `GET /v2/events`.";
+const AFTER_HELP: &str = "\
+With --follow, a broken stream reconnects to any available server and resumes after the last event. `-o json` prints \
+each event as one line of JSON. For Marathon's events, use `GET /v2/events`.";
 
 impl Events {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

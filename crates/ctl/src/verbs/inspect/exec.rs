@@ -51,10 +51,13 @@ pub struct Exec {
     command: Vec<String>,
 }
 
-const AFTER_HELP: &str = "Exits with the command's exit code. The node must have `exec = true` in its agent.toml. Each session is \
-         recorded as an event; see `ekiden events --type instance-entered`.\n\n  ekiden exec \
-         /pay/api                         open a shell\n  ekiden exec /pay/db -- psql -U pay < a.sql   pipe a file \
-         to a command\n";
+const AFTER_HELP: &str = "\
+Exits with the command's exit code. The node must have `exec = true` in its agent.toml. Each session is recorded as \
+an event; see `ekiden events --type instance-entered`.
+
+  ekiden exec /pay/api                         open a shell
+  ekiden exec /pay/db -- psql -U pay < a.sql   pipe a file to a command
+";
 
 impl Exec {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

@@ -65,9 +65,9 @@ pub struct Logs {
     raw: bool,
 }
 
-const AFTER_HELP: &str = "A node keeps an instance's logs for a day after it exits, or as configured in the agent's [diagnostics] \
-         section. A broken stream reconnects and resumes after the last line. `-o json` prints each line as one line \
-         of JSON.";
+const AFTER_HELP: &str = "\
+A node keeps an instance's logs for a day after it exits, or as configured in the agent's [diagnostics] section. A \
+broken stream reconnects and resumes after the last line. `-o json` prints each line as one line of JSON.";
 
 impl Logs {
     /// Selects all logs of a deployment's instances.

@@ -58,9 +58,10 @@ pub(crate) enum By {
     Name,
 }
 
-const AFTER_HELP: &str = "On a terminal, the display refreshes until Ctrl-C. Otherwise it prints once. CPUS and MEM show usage and \
-         the requested amount; an instance can use more CPU than it requested if there is spare capacity. WAITS is \
-         the share of time spent waiting for a CPU. Usage is sampled every five seconds.";
+const AFTER_HELP: &str = "\
+On a terminal, the display refreshes until Ctrl-C. Otherwise it prints once. CPUS and MEM show usage and the \
+requested amount; an instance can use more CPU than it requested if there is spare capacity. WAITS is the share of \
+time spent waiting for a CPU. Usage is sampled every five seconds.";
 
 #[derive(Clone, Debug, Default)]
 struct Row {

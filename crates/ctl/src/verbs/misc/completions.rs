@@ -15,7 +15,8 @@ pub struct Completions {
     shell: Shell,
 }
 
-const AFTER_HELP: &str = "bash: `echo 'source <(ekiden completions bash)' >> ~/.bashrc`
+const AFTER_HELP: &str = "\
+bash: `echo 'source <(ekiden completions bash)' >> ~/.bashrc`
 zsh:  `echo 'source <(ekiden completions zsh)' >> ~/.zshrc`
 fish: `ekiden completions fish > ~/.config/fish/completions/ekiden.fish`
 

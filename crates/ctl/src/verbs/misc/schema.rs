@@ -10,8 +10,9 @@ use clap::Args;
 #[command(after_help = AFTER_HELP)]
 pub struct Schema {}
 
-const AFTER_HELP: &str = "Save it next to the app file with `ekiden schema > ekiden.schema.json`, and start the app file with the \
-         line `# yaml-language-server: $schema=ekiden.schema.json`.";
+const AFTER_HELP: &str = "\
+Save it next to the app file with `ekiden schema > ekiden.schema.json`, and start the app file with the line `# \
+yaml-language-server: $schema=ekiden.schema.json`.";
 
 impl Schema {
     pub(crate) fn run(session: &mut Session<'_>) -> Result<()> {

@@ -30,7 +30,7 @@ const KEYS: [(&str, &str); 20] = [
 
 /// Messages that need more than a renamed field, by prefix.
 const MESSAGES: [(&str, &str); 3] = [
-    ("must be an absolute path, or, as hostPath", "must be an absolute path"),
+    ("must be an absolute path; a hostPath", "must be an absolute path"),
     ("MAX_PER requires", "must be an integer of at least 1"),
     ("AppDefinition must either contain", "the app needs an `image`, or a command in `run`"),
 ];
@@ -64,8 +64,8 @@ pub(super) fn in_file_terms(message: &str) -> String {
     }
     let message = message
         .replace(
-            "give it a 'hostPort'",
-            "give it a fixed host port, as in `ports: { NAME: { port: 5432, host: 15432 } }`",
+            "set a 'hostPort'",
+            "set a fixed host port, as in `ports: { NAME: { port: 5432, host: 15432 } }`",
         )
         .replace("a network of mode 'container/bridge'", "`network: bridge`")
         .replace("use mode 'host' or 'container/bridge'", "use `network: host` or `network: bridge`");
@@ -128,7 +128,7 @@ mod tests {
             ("health: [{ command: x, fails: -1 }]", "health.fails: must be 0 or more"),
             ("volumes: { d: { path: d2, size: 1MiB } }", "volumes.d.path: must be an absolute path\n"),
             ("volumes: { d: { path: /d, from: d } }", "volumes.d.from: must be an absolute path\n"),
-            ("place: { max: { rack: x } }", "place.max.rack: must be a whole number"),
+            ("place: { max: { rack: x } }", "place.max.rack: must be an integer"),
             ("restart: { factor: 0.5 }", "restart.factor: must be between"),
             ("job: { attempts: 0 }", "job.attempts: must be a whole number"),
             ("healthChecks: [{ protocol: COMMAND, command: { value: x }, intervalSeconds: 0 }]", "/healthChecks(0)/"),

@@ -30,9 +30,10 @@ pub struct Drain {
     timeout: Duration,
 }
 
-const AFTER_HELP: &str = "Each instance stops only once its replacement is healthy on another node, so no app drops below its minimum \
-         healthy capacity. Instances that cannot move are listed first with the reason. They stay on the node, and \
-         the command exits with code 8. `ekiden node uncordon` cancels the drain.";
+const AFTER_HELP: &str = "\
+Each instance stops only once its replacement is healthy on another node, so no app drops below its minimum healthy \
+capacity. Instances that cannot move are listed first with the reason. They stay on the node, and the command exits \
+with code 8. `ekiden node uncordon` cancels the drain.";
 
 impl Drain {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

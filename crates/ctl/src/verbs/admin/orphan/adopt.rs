@@ -24,10 +24,12 @@ pub struct Adopt {
     dry_run: bool,
 }
 
-const AFTER_HELP: &str = "Use this after restoring a backup that is older than the containers. An app that is missing from the backup \
-         is recreated from its containers. An existing app takes the definition of its newest container and the \
-         instance count from that time.\n\nOrphans that cannot be adopted are listed with the reason and keep \
-         running, and the command exits with code 8.";
+const AFTER_HELP: &str = "\
+Use this after restoring a backup that is older than the containers. An app that is missing from the backup is \
+recreated from its containers. An existing app takes the definition of its newest container and the instance count \
+from that time.
+
+Orphans that cannot be adopted are listed with the reason and keep running, and the command exits with code 8.";
 
 impl Adopt {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

@@ -34,8 +34,9 @@ pub struct Update {
     wait: Wait,
 }
 
-const AFTER_HELP: &str = "Keys are paths in the app's definition: cpus=0.5 instances=3 env.FOO=bar healthChecks.0.path=/ok \
-         image=web:2. Values are parsed as JSON if possible, and as strings otherwise. null removes an entry.";
+const AFTER_HELP: &str = "\
+Keys are paths in the app's definition: cpus=0.5 instances=3 env.FOO=bar healthChecks.0.path=/ok image=web:2. Values \
+are parsed as JSON if possible, and as strings otherwise. null removes an entry.";
 
 impl Update {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

@@ -32,10 +32,12 @@ pub struct Snapshot {
     detach: bool,
 }
 
-const AFTER_HELP: &str = "If the app has a dump command (`data: { dump: \"pg_dump app\" }`), Ekiden runs it while the app keeps \
-         running. Otherwise it pauses the container and copies its persistent volumes.\n\nAny app in the same group \
-         as the snapshot's name, at any depth, can start from it. A name in the root group, such as `--name \
-         staging-db`, is available to all apps.";
+const AFTER_HELP: &str = "\
+If the app has a dump command (`data: { dump: \"pg_dump app\" }`), Ekiden runs it while the app keeps running. \
+Otherwise it pauses the container and copies its persistent volumes.
+
+Any app in the same group as the snapshot's name, at any depth, can start from it. A name in the root group, such as \
+`--name staging-db`, is available to all apps.";
 
 impl Snapshot {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

@@ -42,8 +42,9 @@ pub struct Update {
     wait: Wait,
 }
 
-const AFTER_HELP: &str = "If you set `apps` or `groups`, the list is complete: anything not in it is removed. Omitted fields are \
-         unchanged. Without a terminal, removing more than one app requires --yes or --expect-count.";
+const AFTER_HELP: &str = "\
+If you set `apps` or `groups`, the list is complete: anything not in it is removed. Omitted fields are unchanged. \
+Without a terminal, removing more than one app requires --yes or --expect-count.";
 
 /// The response to a dry run (RAML `DeploymentSteps`).
 #[derive(Debug, Deserialize)]

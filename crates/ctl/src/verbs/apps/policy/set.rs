@@ -53,8 +53,9 @@ pub struct Set {
     environments_each: Option<u64>,
 }
 
-const AFTER_HELP: &str = "Running apps are not affected. An app must comply with the policy the next time it is changed. Scaling that \
-         leaves its containers unchanged is always allowed, within the quota.";
+const AFTER_HELP: &str = "\
+Running apps are not affected. An app must comply with the policy the next time it is changed. Scaling that leaves \
+its containers unchanged is always allowed, within the quota.";
 
 impl Set {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

@@ -23,7 +23,7 @@ pub(super) struct Output {
     received: Received,
 }
 
-/// What has arrived so far.
+/// The output received so far.
 #[derive(Debug, Default)]
 struct Received {
     /// The attempts, by task ID.

@@ -35,8 +35,9 @@ pub struct Set {
     wait: Wait,
 }
 
-const AFTER_HELP: &str = "One trailing line break (LF or CR LF) is removed from stdin. All instances of an app use the value that was \
-         current when the app was last deployed or restarted.";
+const AFTER_HELP: &str = "\
+One trailing line break (LF or CR LF) is removed from stdin. All instances of an app use the value that was current \
+when the app was last deployed or restarted.";
 
 impl Set {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

@@ -29,9 +29,10 @@ pub struct Calibrate {
     warm_up: u32,
 }
 
-const AFTER_HELP: &str = "NOISE is the variation between identical runs, from block to block. Each BLOCKS column shows the smallest \
-         regression that `ekiden perf compare` detects in nine of ten cases with that many blocks. To detect smaller \
-         ones, use a longer command, more blocks or a less busy host.";
+const AFTER_HELP: &str = "\
+NOISE is the variation between identical runs, from block to block. Each BLOCKS column shows the smallest regression \
+that `ekiden perf compare` detects in nine of ten cases with that many blocks. To detect smaller ones, use a longer \
+command, more blocks or a less busy host.";
 
 impl Calibrate {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

@@ -27,10 +27,14 @@ pub struct Compare {
     gate: Gate,
 }
 
-const AFTER_HELP: &str = "Compares wall-time, cpu-time and peak-memory, and any metrics that the commands print in lines such \
-         as:\n\n  ekiden-metric p95 12.5 ms\n  ekiden-metric throughput 1200 req/s more     (higher is better)\n  \
-         ekiden-metric errors 3/1200                  (3 of 1200 failed)\n\nExit code 7 means that a metric is \
-         significantly worse, by more than --fail. An inconclusive result is not a failure.";
+const AFTER_HELP: &str = "\
+Compares wall-time, cpu-time and peak-memory, and any metrics that the commands print in lines such as:
+
+  ekiden-metric p95 12.5 ms
+  ekiden-metric throughput 1200 req/s more     (higher is better)
+  ekiden-metric errors 3/1200                  (3 of 1200 failed)
+
+Exit code 7 means that a metric is significantly worse, by more than --fail. An inconclusive result is not a failure.";
 
 impl Compare {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

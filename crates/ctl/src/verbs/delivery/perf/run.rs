@@ -44,12 +44,15 @@ pub struct Run {
     gate: Gate,
 }
 
-const AFTER_HELP: &str = "Each run uses a new instance on the same node, in a temporary environment that is removed afterwards, even \
-         after Ctrl-C. An app without ports, or with --rate 0, is measured per second instead of per request.\n\n  \
-         ekiden perf run --app pay/api --child registry.example/pay-api:$SHA --path /orders --rate 100/s\n\nCompares \
-         CPU time, memory, network traffic, latencies, errors and start time. CPU time, memory-p95, latency-p95, \
-         errors and any metric named by --metric can fail. Exit code 7 means that one is significantly worse, by \
-         more than --fail.";
+const AFTER_HELP: &str = "\
+Each run uses a new instance on the same node, in a temporary environment that is removed afterwards, even after \
+Ctrl-C. An app without ports, or with --rate 0, is measured per second instead of per request.
+
+  ekiden perf run --app pay/api --child registry.example/pay-api:$SHA --path /orders --rate 100/s
+
+Compares CPU time, memory, network traffic, latencies, errors and start time. CPU time, memory-p95, latency-p95, \
+errors and any metric named by --metric can fail. Exit code 7 means that one is significantly worse, by more than \
+--fail.";
 
 /// Metrics that only warn unless the user names them, because they are redundant or noisy.
 const ONLY_WARN: [&str; 7] = [

@@ -51,8 +51,9 @@ pub struct Up {
     wait: Wait,
 }
 
-const AFTER_HELP: &str = "Apps refer to each other with `${service.NAME}` in their environment variables. In a preview, this resolves \
-         to the preview's copy of the app if there is one, and to the base's app otherwise.";
+const AFTER_HELP: &str = "\
+Apps refer to each other with `${service.NAME}` in their environment variables. In a preview, this resolves to the \
+preview's copy of the app if there is one, and to the base's app otherwise.";
 
 impl Up {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

@@ -40,11 +40,14 @@ pub struct Create {
     out: Option<String>,
 }
 
-const AFTER_HELP: &str = "Run this in the build of a merged commit. `ekiden release create --image api=registry.example/pay-api:$SHA` \
-         prints the release name, such as 1.4.0. Each commit has one release, so running it again prints the same \
-         name. Deploy it with `ekiden promote 1.4.0 --to production`.\n\nCommits that start with `feat:` bump the \
-         minor version, those with `!` before the colon the major version, and all others the patch version. If the \
-         cluster already runs an image, the release records its digest, so a later push to the tag has no effect.";
+const AFTER_HELP: &str = "\
+Run this in the build of a merged commit. `ekiden release create --image api=registry.example/pay-api:$SHA` prints \
+the release name, such as 1.4.0. Each commit has one release, so running it again prints the same name. Deploy it \
+with `ekiden promote 1.4.0 --to production`.
+
+Commits that start with `feat:` bump the minor version, those with `!` before the colon the major version, and all \
+others the patch version. If the cluster already runs an image, the release records its digest, so a later push to \
+the tag has no effect.";
 
 impl Create {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

@@ -108,8 +108,11 @@ pub(super) fn name_of(session: &Session<'_>, dir: &str) -> Result<String> {
     Ok(name.to_owned())
 }
 
-const HEAD: &str = "# An Ekiden app file. Deploy it with `ekiden deploy` and check it with `ekiden validate`.\n# `ekiden help \
-         app-file` lists all keys. Marathon's app fields work here too.\n\n";
+const HEAD: &str = "\
+# An Ekiden app file. Deploy it with `ekiden deploy` and check it with `ekiden validate`.
+# `ekiden help app-file` lists all keys. Marathon's app fields work here too.
+
+";
 
 const TAIL: &str = "    # Keep half of the instances healthy during an update, and roll back if it fails.
     # update: { minHealthy: 50%, autoRollback: true }

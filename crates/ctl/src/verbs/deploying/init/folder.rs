@@ -167,7 +167,7 @@ fn cannot_write(name: &str, err: &std::io::Error) -> Error {
     Error::new(Kind::Unexpected, format!("cannot write {name}: {err}"))
 }
 
-/// Formats a subject and verb: `a, b and c are`.
+/// Formats the start of a sentence: `a, b and c are`.
 fn list(names: &[&str]) -> String {
     match names {
         [] => "nothing is".to_owned(),
