@@ -144,7 +144,7 @@ fn oidc_login_and_logout() {
     assert_eq!(said.code, 0, "{}", said.err);
     for member in &members {
         eventually("the token is revoked", seconds(5), || match whoami(member) {
-            it if it.starts_with("nobody") => Ok(()),
+            it if it.starts_with("not authenticated") => Ok(()),
             it => Err(it),
         });
     }
