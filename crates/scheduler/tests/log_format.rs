@@ -1,7 +1,7 @@
-//! The log's format, pinned: what an earlier version wrote must be read for ever.
+//! Golden tests of the log format. Anything an earlier version wrote must stay readable.
 //!
-//! `golden/` has each command as MessagePack, in hexadecimal. A changed field that breaks this test breaks every
-//! cluster that is upgraded: give new fields a default instead. A new variant gets a file by `UPDATE_EXPECT=1`.
+//! `golden/` has each command as hex-encoded MessagePack. A field change that breaks this test breaks every upgraded
+//! cluster, so give new fields a default instead. Run with `UPDATE_EXPECT=1` to create the file for a new variant.
 
 use cluster::{
     Adopted, Adoption, AppId, AppSpec, Build, CheckPort, CheckResult, Closeness, ClusterId, Command, Commit,
@@ -44,7 +44,7 @@ fn check(kind: HealthKind) -> HealthCheck {
     }
 }
 
-/// An app with something in every field.
+/// Returns an app with every field set.
 fn spec() -> AppSpec {
     let port = |host_port, protocol| PortSpec {
         container_port: 80,
@@ -186,7 +186,7 @@ fn stranger() -> Stranger {
     Stranger { instance: instance(1), app, node, agent: Some(5), running: true, footprint: None }
 }
 
-/// A container of which it is known what it takes.
+/// Returns an orphan report with a resource footprint.
 fn with_footprint() -> Command {
     let footprint = Some(Footprint { resources: spec().run.resources, ports: vec![(31_000, Protocol::Both)] });
     Command::FindStrangers { node: NodeId::new("n1"), strangers: vec![Stranger { footprint, ..stranger() }] }
@@ -209,7 +209,7 @@ fn steps() -> Vec<Step> {
     ]
 }
 
-/// An instance that was forgiven a failure, and does not pass what else it is asked.
+/// Returns a report with failures below the threshold and a failed trial check.
 fn on_trial() -> Command {
     let mut observations = observations(Timestamp(5));
     for it in &mut observations {
@@ -223,7 +223,7 @@ fn on_trial() -> Command {
     Command::Report { node: NodeId::new("n1"), observations, destroyed: Vec::new() }
 }
 
-/// Instances that ended, with what they left behind.
+/// Returns a report of exited instances with failure diagnostics.
 fn with_evidence() -> Command {
     let health = HealthAnswer {
         at: Timestamp(1),
@@ -254,7 +254,7 @@ fn with_evidence() -> Command {
     Command::Report { node: NodeId::new("n1"), observations, destroyed: Vec::new() }
 }
 
-/// An order with something in every field.
+/// Returns a deploy request with every field set.
 fn order() -> Order {
     let [sha, branch, subject, pr, repo] = ["4be1a0", "main", "Pay twice", "1423", "pay/api"].map(ToOwned::to_owned);
     let [url, build, actor] = ["https://ci.example/8812", "8812", "ada"].map(ToOwned::to_owned);
@@ -292,7 +292,7 @@ fn release() -> Release {
     }
 }
 
-/// Every command, with the name of its file.
+/// Returns every command with its file name.
 fn commands() -> Vec<(&'static str, Command)> {
     let app = AppId::parse("/pay/api").unwrap();
     let node_id = NodeId::new("n1");
@@ -369,7 +369,7 @@ fn commands() -> Vec<(&'static str, Command)> {
     let decline = Command::Execute { steps: vec![Step::Decline { app, version: Timestamp(5), reason }] };
     let uncordon = Command::Execute { steps: vec![Step::Uncordon { node: NodeId::new("n1") }] };
     let tick = Step::Tick { app: AppId::parse("/pay/backup").unwrap(), at: Timestamp(5) };
-    // Beside what was there from the start, which older logs have.
+    // Later additions. The original files stay, because older logs contain those forms.
     let later = [
         ("report_judged", judged),
         ("report_trial", on_trial()),
@@ -406,7 +406,7 @@ fn volume_changes() -> [(&'static str, Command); 5] {
     ]
 }
 
-/// An app and a pod that have secrets in every way.
+/// Returns an app that uses a secret as a variable and as a volume.
 fn with_secrets() -> Command {
     let mut app = spec();
     app.run.secrets = [("db".to_owned(), PathId::parse("/pay/db").unwrap())].into();
@@ -416,18 +416,18 @@ fn with_secrets() -> Command {
     Command::PutApps { apps: vec![(app, Expect::Any)], force: false }
 }
 
-/// An environment of which nothing is said but its base.
+/// Returns environment options with only a base.
 fn environment() -> EnvironmentTerms {
     EnvironmentTerms { base: Some(path()), ..EnvironmentTerms::default() }
 }
 
-/// An environment that is woken, and sleeps again by itself.
+/// Returns a command that resumes an environment and sets it to suspend automatically.
 fn rest() -> Command {
     let terms = EnvironmentTerms { sleep_after_ms: Some(60_000), asleep: Some(false), ..environment() };
     Command::PutEnvironment { path: path(), terms, order: Box::new(order()) }
 }
 
-/// An app whose variables name a service.
+/// Returns an app whose variables refer to a service.
 fn with_addresses() -> Command {
     let mut app = spec();
     app.run.env = map("DB", "${service.db}");
@@ -435,7 +435,7 @@ fn with_addresses() -> Command {
     Command::PutApps { apps: vec![(app, Expect::Any)], force: false }
 }
 
-/// Containers that are instances again.
+/// Returns a command that adopts orphaned containers.
 fn adoption() -> Command {
     let (spec, seen) = (spec(), observations(Timestamp(5)).remove(0));
     let orphan = Adopted { node: NodeId::new("n1"), ports: vec![31_000], reservation: Some(instance(1)), seen };
@@ -478,7 +478,7 @@ fn run_policy() -> RunPolicy {
     }
 }
 
-/// A variant without an arm here does not compile: it needs a file of its own.
+/// Returns a command's file name. The match is exhaustive, so every new variant needs a golden file.
 fn name(command: &Command) -> &'static str {
     match command {
         Command::Found { .. } => "found",
@@ -550,7 +550,7 @@ fn unhex(text: &str) -> Vec<u8> {
 }
 
 #[test]
-fn every_command_is_read_as_it_was_written() {
+fn golden_commands_decode_unchanged() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
     for (name, command) in commands() {
         let path = folder.join(format!("{name}.msgpack.hex"));
@@ -560,12 +560,12 @@ fn every_command_is_read_as_it_was_written() {
         }
         let golden = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         let read: Command = rmp_serde::from_slice(&unhex(&golden)).unwrap_or_else(|error| panic!("{name}: {error}"));
-        assert_eq!(read, command, "{name} is read differently");
+        assert_eq!(read, command, "{name} decodes differently");
     }
 }
 
 #[test]
-fn a_port_of_an_older_snapshot_is_held_by_both_transports() {
+fn port_in_older_snapshot_reserves_both_protocols() {
     let old = rmp_serde::to_vec_named(&BTreeMap::from([(8080_u16, instance(1))])).unwrap();
     let read: BTreeMap<u16, PortHolders> = rmp_serde::from_slice(&old).unwrap();
     assert_eq!(read[&8080], PortHolders { tcp: Some(instance(1)), udp: Some(instance(1)) });

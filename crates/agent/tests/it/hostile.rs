@@ -1,4 +1,4 @@
-//! The agent on an engine made up here, which lies, stumbles and forgets.
+//! Tests of the agent against a mock Docker daemon that injects faults.
 
 use crate::common::{Running, Scheduler, app, container_of, wait_for};
 use http_body_util::Full;
@@ -15,29 +15,29 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::net::UnixListener;
 
-/// What the engine has and does.
+/// The mock daemon's state.
 #[derive(Default)]
 struct Engine {
     containers: BTreeMap<String, (&'static str, Value)>,
     images: BTreeSet<String>,
-    /// Every call, `GET /info`.
+    /// Every request, such as `GET /info`.
     calls: Vec<String>,
     /// The newest API version that it reports. It then rejects every other call that does not name that version.
     api_version: Option<&'static str>,
-    /// The credentials of each pull, as they came.
+    /// The raw credentials of each pull.
     credentials: Vec<String>,
-    /// What comes first to a call that begins so: its place is taken by the next.
+    /// Faults by request prefix. Each is injected once, in order.
     troubles: Vec<(&'static str, Trouble)>,
 }
 
-/// What may go wrong with a call.
+/// A fault to inject into a request.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Trouble {
-    /// It answers so instead of doing anything.
+    /// Responds with this status and message without doing anything.
     Says(u16, &'static str),
-    /// It answers half of what it should.
+    /// Sends only half of the response.
     Stammers,
-    /// It does what it was asked, and the answer is lost.
+    /// Performs the request but drops the response.
     Forgets,
 }
 
@@ -129,7 +129,7 @@ async fn serve(
     Ok(answer.body(Full::new(bytes.into())).unwrap())
 }
 
-/// An agent on a made-up engine.
+/// An agent running against the mock daemon.
 struct Desk {
     scheduler: Scheduler,
     engine: Arc<Mutex<Engine>>,
@@ -148,7 +148,7 @@ impl Desk {
         let mut args = scheduler.args(dir.path());
         args.docker.host = Some(format!("unix://{}", socket.display()));
         args.docker.config = Some(config(dir.path(), credentials));
-        // What its engine does with logs is not looked at: these calls are counted.
+        // Disable the log limit, whose extra requests would change the counts.
         args.docker.log_max_mib = Some(0);
         let agent = Running::new(args);
         Self { scheduler, engine, _agent: agent, _dir: dir }
@@ -182,8 +182,8 @@ fn config(dir: &Path, credentials: Option<&str>) -> PathBuf {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_image_is_pulled_once_for_all_and_with_credentials() {
-    // pay:s~?>~?>, whose standard base64 has a '/' and, in the header's JSON, a '+' or '/' again.
+async fn pulls_image_once_with_credentials() {
+    // `pay:s~?>~?>` yields a '+' or '/' in standard base64, both here and in the header's JSON.
     let credentials = r#"{"auths": {"registry.example": {"auth": "cGF5OnN+Pz5+Pz4="}}}"#;
     let desk = Desk::new(&[], Some(credentials)).await;
     let mut spec = app("true");
@@ -196,14 +196,14 @@ async fn one_image_is_pulled_once_for_all_and_with_credentials() {
     assert_eq!(desk.calls("POST /images/create"), 1);
     let sent = desk.engine.lock().unwrap().credentials.clone();
     assert_eq!(sent.len(), 1);
-    assert!(!sent[0].contains(['+', '/']), "Docker reads URL-safe base64 only: {}", sent[0]);
+    assert!(!sent[0].contains(['+', '/']), "Docker only accepts URL-safe base64: {}", sent[0]);
     let staging = "pulling image registry.example/pay:1";
     let history = &desk.scheduler.book.lock().unwrap().history;
     assert!(history.iter().any(|(_, it)| matches!(&it.seen, Seen::Staging { message } if message == staging)));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn lost_answers_neither_start_twice_nor_leave_anything() {
+async fn lost_responses_cause_no_duplicates_or_leaks() {
     let desk = Desk::new(&[crate::common::IMAGE], None).await;
     for call in ["POST /containers/create", "POST /containers/", "GET /containers/", "DELETE /containers/"] {
         let it = desk.scheduler.launch(app("true"));
@@ -219,7 +219,7 @@ async fn lost_answers_neither_start_twice_nor_leave_anything() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_an_engine_stumbles_over_is_tried_again() {
+async fn retries_transient_docker_errors() {
     let desk = Desk::new(&[crate::common::IMAGE], None).await;
     let it = desk.scheduler.launch(app("true"));
     let starting = Trouble::Says(503, "the engine starts");
@@ -236,7 +236,7 @@ async fn what_an_engine_stumbles_over_is_tried_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_full_disk_is_told_and_takes_the_node_out_for_a_while() {
+async fn full_disk_fails_start_and_degrades_node() {
     let desk = Desk::new(&[crate::common::IMAGE], None).await;
     let it = desk.scheduler.launch(app("true"));
     let full = Trouble::Says(500, "write /var/lib/docker/tmp/x: no space left on device");
@@ -249,7 +249,7 @@ async fn a_full_disk_is_told_and_takes_the_node_out_for_a_while() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_list_that_lies_ends_nothing() {
+async fn failed_listings_do_not_stop_instances() {
     let desk = Desk::new(&[crate::common::IMAGE], None).await;
     let it = desk.scheduler.launch(app("true"));
     desk.scheduler.assign(std::slice::from_ref(&it));
@@ -257,7 +257,7 @@ async fn a_list_that_lies_ends_nothing() {
     let (list, look) = ("GET /containers/json", "GET /containers/");
     let hidden = std::mem::take(&mut desk.engine.lock().unwrap().containers);
     let lists = desk.calls(list);
-    // Everything is said to be gone, but only by lists and looks that fail. A start without an answer provokes them.
+    // The containers seem to be gone, but every list and inspect request fails. A failed start triggers those requests.
     desk.trouble(&[(list, Trouble::Stammers), (list, Trouble::Says(500, "what?")), (list, Trouble::Says(200, "so?"))]);
     desk.trouble(&[
         (look, Trouble::Says(500, "what?")),
@@ -274,7 +274,7 @@ async fn a_list_that_lies_ends_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_api_version_follows_the_daemon() {
+async fn negotiates_api_version_with_daemon() {
     let desk = Desk::new(&[crate::common::IMAGE], None).await;
     for version in ["1.44", "1.41"] {
         desk.engine.lock().unwrap().api_version = Some(version);

@@ -1,4 +1,4 @@
-//! The agent's line to a leader that it will not listen to.
+//! Tests of the agent's connection to a leader that sends stale assignments.
 
 use crate::common::{Running, Scheduler, docker_is_here, identity};
 use agent::Args;
@@ -9,7 +9,7 @@ use model::{NodeId, Timestamp};
 use tokio::net::TcpListener;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_looks_for_a_better_leader_gives_signs_of_life_meanwhile() {
+async fn keeps_sending_heartbeats_while_seeking_new_leader() {
     if !docker_is_here() {
         return;
     }
@@ -37,14 +37,14 @@ async fn who_looks_for_a_better_leader_gives_signs_of_life_meanwhile() {
         first.send(&orders).await.unwrap();
     }
 
-    // It dials anew, and nobody takes it in there.
+    // The agent reconnects, and the new connection is never admitted.
     let mut second = std::pin::pin!(greeted());
     let _second = loop {
         tokio::select! {
             biased;
-            said = first.receive::<FromAgent>() => drop(said.expect("the first line stands until there is another")),
+            said = first.receive::<FromAgent>() => drop(said.expect("the first connection stays open until it is replaced")),
             link = &mut second => break link,
         }
     };
-    while first.receive::<FromAgent>().await.expect("a sign of life") != FromAgent::Alive {}
+    while first.receive::<FromAgent>().await.expect("a heartbeat") != FromAgent::Alive {}
 }

@@ -1,4 +1,4 @@
-//! The agent on a real engine and a real Consul, and before engines that lie.
+//! Integration tests of the agent against real Docker and Consul, and against a faulty mock daemon.
 
 mod common;
 mod consul;

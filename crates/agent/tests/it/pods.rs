@@ -1,4 +1,4 @@
-//! Pods and networks on a real Docker engine.
+//! Tests of pods and networks on a real Docker daemon.
 
 use crate::common::{IMAGE, Running, Scheduler, app, check, container_of, docker, docker_is_here, wait_for};
 use model::protocol::Seen;
@@ -28,7 +28,7 @@ fn container(name: &str, command: &str, n_endpoints: u32) -> PodContainer {
     }
 }
 
-/// A web server, and one that reads what that one writes and asks it by localhost.
+/// Returns a pod with a web server and a sidecar that shares its volume.
 pub(crate) fn pod() -> AppSpec {
     let mut spec = app("unused");
     spec.run.cmd = None;
@@ -50,7 +50,7 @@ fn of_pod(name: &str, format: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_pod_runs_is_adopted_ends_and_goes_as_one() {
+async fn pod_lifecycle_with_adoption() {
     if !docker_is_here() {
         return;
     }
@@ -78,7 +78,7 @@ async fn a_pod_runs_is_adopted_ends_and_goes_as_one() {
         assert!(env.lines().any(|it| it == expect), "{expect} in {env}");
     }
     assert_eq!(docker(&["exec", &side, "cat", "/shared/ok"]).1, "written by web");
-    assert!(!docker(&["exec", &side, "sh", "-c", "echo x > /shared/no"]).0, "mounted to be read only");
+    assert!(!docker(&["exec", &side, "sh", "-c", "echo x > /shared/no"]).0, "the mount is read-only");
     assert_eq!(of_pod(&side, "{{.Config.Labels.tier}}"), "side");
 
     agent.kill().await;
@@ -92,18 +92,18 @@ async fn a_pod_runs_is_adopted_ends_and_goes_as_one() {
     let end = scheduler.ended(it.instance).await;
     assert_eq!((end.kind, end.exit_code), (EndKind::Failed, Some(137)));
     assert_eq!(end.message, "container side: exited with code 137 (signal KILL)");
-    wait_for("the others to end", || of_pod(&web, "{{.State.Running}}") == "false").await;
-    wait_for("the network to end", || of_pod(&main, "{{.State.Running}}") == "false").await;
-    assert_eq!(scheduler.containers().len(), 3, "it stays until its removal is ordered");
+    wait_for("the other containers to stop", || of_pod(&web, "{{.State.Running}}") == "false").await;
+    wait_for("the network container to stop", || of_pod(&main, "{{.State.Running}}") == "false").await;
+    assert_eq!(scheduler.containers().len(), 3, "the pod stays until its removal is requested");
     scheduler.stop(it.instance);
     wait_for("removal", || scheduler.is_removed(it.instance)).await;
     assert_eq!(scheduler.containers(), [] as [&str; 0]);
     let left = std::fs::read_dir(dir.path().join("sandboxes")).unwrap().count();
-    assert_eq!(left, 0, "the shared directory went with it");
+    assert_eq!(left, 0, "the shared directory was removed");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_pod_that_cannot_start_or_loses_its_network_leaves_nothing() {
+async fn failed_pod_leaves_no_containers() {
     if !docker_is_here() {
         return;
     }
@@ -129,16 +129,16 @@ async fn a_pod_that_cannot_start_or_loses_its_network_leaves_nothing() {
         scheduler.assign(std::slice::from_ref(it));
         let end = scheduler.ended(it.instance).await;
         assert_eq!(end.kind, EndKind::NotStarted, "{end:?}");
-        assert!(end.message.contains(message), "{:?} should say {message:?}", end.message);
+        assert!(end.message.contains(message), "{:?} should contain {message:?}", end.message);
     }
-    wait_for("what failed starts leave to go", || scheduler.containers().is_empty()).await;
+    wait_for("cleanup of failed starts", || scheduler.containers().is_empty()).await;
 
     let it = scheduler.launch(pod());
     scheduler.assign(std::slice::from_ref(&it));
     wait_for("health", || scheduler.health(it.instance) == Some(Health::Healthy)).await;
     docker(&["rm", "-f", &container_of(it.instance)]);
     let end = scheduler.ended(it.instance).await;
-    // It is seen dead, or gone already.
+    // The agent sees the container as either exited or already removed.
     assert!(end.message.contains("the container that holds the pod's network"), "{end:?}");
     scheduler.stop(it.instance);
     wait_for("removal", || scheduler.is_removed(it.instance)).await;
@@ -146,7 +146,7 @@ async fn a_pod_that_cannot_start_or_loses_its_network_leaves_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_pod_lives_in_the_node_s_network_too_and_keeps_its_own_grace() {
+async fn pod_uses_host_network_and_container_grace_period() {
     if !docker_is_here() {
         return;
     }
@@ -169,10 +169,10 @@ async fn a_pod_lives_in_the_node_s_network_too_and_keeps_its_own_grace() {
     assert_eq!(of_pod(&web, "{{.HostConfig.NetworkMode}}"), "host");
     let (_, env) = docker(&["exec", &web, "env"]);
     assert!(env.contains(&format!("ENDPOINT_HTTP_API={}", it.ports[0])) && !env.contains("EP_CONTAINER"), "{env}");
-    // The assignment's own grace period of a second would have ended it before it was done.
+    // The assignment's one-second grace period would have killed it before it finished.
     scheduler.stop(it.instance);
     let history = || scheduler.book.lock().unwrap().history.iter().any(|(_, it)| matches!(it.seen, Seen::Ended(_)));
-    wait_for("the end", history).await;
+    wait_for("the pod to stop", history).await;
     wait_for("removal", || scheduler.is_removed(it.instance)).await;
     let book = scheduler.book.lock().unwrap();
     let end = book.history.iter().find_map(|(_, it)| match &it.seen {
@@ -183,7 +183,7 @@ async fn a_pod_lives_in_the_node_s_network_too_and_keeps_its_own_grace() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn apps_join_a_network_by_name_which_is_made_where_it_is_missing() {
+async fn creates_and_joins_named_network() {
     if !docker_is_here() {
         return;
     }
@@ -238,7 +238,7 @@ async fn apps_join_a_network_by_name_which_is_made_where_it_is_missing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_instance_is_asked_until_it_is_ready() {
+async fn polls_readiness_until_ready() {
     if !docker_is_here() {
         return;
     }
@@ -263,7 +263,7 @@ async fn an_instance_is_asked_until_it_is_ready() {
         Some(Seen::Running { readiness, .. }) => readiness,
         _ => model::Readiness::default(),
     };
-    wait_for("an answer that is not yet the one", || readiness().response.is_some_and(|it| it.status == 404)).await;
+    wait_for("a not-ready response", || readiness().response.is_some_and(|it| it.status == 404)).await;
     assert!(!readiness().ready);
     wait_for("readiness", || readiness().ready).await;
     let response = readiness().response.unwrap();
@@ -274,16 +274,16 @@ async fn an_instance_is_asked_until_it_is_ready() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_pod_that_was_left_half_made_is_finished_not_doubled() {
+async fn completes_partially_created_pod() {
     if !docker_is_here() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
     let agent = Running::new(scheduler.args(dir.path()));
-    // The first makes the image of the network's container, if need be.
+    // The first pod builds the pause image if needed.
     let first = scheduler.launch(pod());
     scheduler.assign(std::slice::from_ref(&first));
-    wait_for("the first", || scheduler.is_running(first.instance)).await;
+    wait_for("the first pod", || scheduler.is_running(first.instance)).await;
     agent.kill().await;
     let it = scheduler.launch(pod());
     let id = it.instance.to_string();
@@ -296,7 +296,7 @@ async fn a_pod_that_was_left_half_made_is_finished_not_doubled() {
     assert!(docker(&["create", "--name", &web.0, &cluster, &node, &instance, &web.1, IMAGE, "sleep", "1000"]).0);
     scheduler.assign(std::slice::from_ref(&it));
     let _agent = Running::new(scheduler.args(dir.path()));
-    wait_for("the half-made one", || scheduler.is_running(it.instance)).await;
+    wait_for("the partially created pod", || scheduler.is_running(it.instance)).await;
     assert_eq!(scheduler.containers().len(), 6);
     for it in [&first, &it] {
         scheduler.stop(it.instance);
@@ -306,7 +306,7 @@ async fn a_pod_that_was_left_half_made_is_finished_not_doubled() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_instance_is_asked_by_its_ipv6_address_where_its_network_gives_one() {
+async fn health_check_uses_ipv6_address() {
     if !docker_is_here() {
         return;
     }
@@ -315,7 +315,7 @@ async fn an_instance_is_asked_by_its_ipv6_address_where_its_network_gives_one() 
     let cluster = scheduler.cluster.to_string();
     let subnet = format!("fd00:{}:{}:{}::/64", &cluster[..4], &cluster[4..8], &cluster[8..]);
     if !docker(&["network", "create", "--ipv6", "--subnet", &subnet, &name]).0 {
-        eprintln!("skipped: this engine makes no network with IPv6");
+        eprintln!("skipped: this Docker daemon cannot create IPv6 networks");
         return;
     }
     let _agent = Running::new(scheduler.args(dir.path()));

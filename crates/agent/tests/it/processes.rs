@@ -1,4 +1,4 @@
-//! What the agent has done inside of containers, and who answers it, on a real Docker engine.
+//! Tests of check commands inside containers, and of which process responds to a check, on a real Docker daemon.
 
 use crate::common::{Running, Scheduler, app, cache, check, container_of, docker, docker_is_here, wait_for};
 use model::protocol::{Assignment, Seen};
@@ -26,7 +26,7 @@ fn failures(scheduler: &Scheduler, it: &Assignment) -> (u64, String) {
     }
 }
 
-/// The command lines of a container's processes.
+/// Returns the command lines of a container's processes.
 fn processes(it: &Assignment) -> Vec<String> {
     let (_, text) = docker(&["top", &container_of(it.instance), "-eo", "pid,args"]);
     text.lines().skip(1).map(|it| it.trim().to_owned()).collect()
@@ -36,8 +36,8 @@ fn left(it: &Assignment, sign: &str) -> Vec<String> {
     processes(it).into_iter().filter(|it| it.contains(sign)).collect()
 }
 
-/// How many children of the container's first process have ended and are not waited for. Asked of the kernel, as a
-/// control group, and so `docker top`, has forgotten them.
+/// Counts the zombie children of the container's init process. Reads `/proc`, because cgroups, and so `docker top`,
+/// omit zombies.
 fn unreaped(it: &Assignment) -> usize {
     let (_, first) = docker(&["inspect", "-f", "{{.State.Pid}}", &container_of(it.instance)]);
     let sign = format!(") Z {} ", first.trim());
@@ -46,7 +46,7 @@ fn unreaped(it: &Assignment) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_command_that_exceeds_its_time_is_gone_with_all_its_children() {
+async fn timed_out_command_is_killed_with_its_children() {
     if !docker_is_here() {
         return;
     }
@@ -58,10 +58,10 @@ async fn a_command_that_exceeds_its_time_is_gone_with_all_its_children() {
     let launched: Vec<Assignment> = [deaf, daemon, bare].iter().map(|it| scheduler.launch(checked(it))).collect();
     scheduler.assign(&launched);
     for it in &launched {
-        wait_for("probes that take too long", || failures(&scheduler, it).0 >= 4).await;
+        wait_for("checks to time out", || failures(&scheduler, it).0 >= 4).await;
         assert!(failures(&scheduler, it).1.starts_with("the command did not end within 500 ms"));
     }
-    // Nobody asks any more: what was asked is over, and nothing of it is left.
+    // Remove the checks, so that any remaining process is a leak.
     for it in &launched {
         let mut spec = checked("true");
         spec.policy.health_checks.clear();
@@ -69,13 +69,13 @@ async fn a_command_that_exceeds_its_time_is_gone_with_all_its_children() {
         scheduler.assign(&[Assignment { policy, spec: Some(Arc::new(spec)), ..it.clone() }]);
     }
     for it in &launched {
-        wait_for("all that was run inside to go", || left(it, "sleep 4711").is_empty()).await;
+        wait_for("all check processes to exit", || left(it, "sleep 4711").is_empty()).await;
         scheduler.stop(it.instance);
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_a_command_leaves_in_the_background_goes_with_it_and_what_an_agent_leaves_with_the_next() {
+async fn kills_background_processes_and_leftovers_after_restart() {
     if !docker_is_here() {
         return;
     }
@@ -87,13 +87,13 @@ async fn what_a_command_leaves_in_the_background_goes_with_it_and_what_an_agent_
     let slow = scheduler.launch(slow);
     scheduler.assign(&[polite.clone(), slow.clone()]);
     wait_for("health", || scheduler.health(polite.instance) == Some(Health::Healthy)).await;
-    wait_for("nothing in the background", || left(&polite, "sleep 4712").is_empty()).await;
+    wait_for("background processes to exit", || left(&polite, "sleep 4712").is_empty()).await;
     wait_for("a long probe", || !left(&slow, "sleep 4713").is_empty()).await;
     let before = left(&slow, "sleep 4713");
     agent.kill().await;
-    assert_eq!(left(&slow, "sleep 4713"), before, "nobody is there to end it");
+    assert_eq!(left(&slow, "sleep 4713"), before, "no agent is running to kill it");
     let _agent = Running::new(scheduler.args(dir.path()));
-    wait_for("the earlier probe to go", || {
+    wait_for("the earlier check to be killed", || {
         let now = left(&slow, "sleep 4713");
         before.iter().all(|it| !now.contains(it))
     })
@@ -102,13 +102,13 @@ async fn what_a_command_leaves_in_the_background_goes_with_it_and_what_an_agent_
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_stays_of_a_command_where_the_first_process_waits_for_no_children_is_told_and_bounded() {
+async fn reports_and_limits_zombies_without_init() {
     if !docker_is_here() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
     let _agent = Running::new(scheduler.args(dir.path()));
-    // The first process of the container is a `sleep`.
+    // The container's init process is `sleep`, which reaps no children.
     let few = scheduler.launch(checked("sleep 4715 & sleep 4715; true"));
     let many = "n=0; while [ $n -lt 100 ]; do sleep 4715 & n=$((n+1)); done; sleep 4715; true";
     let many = scheduler.launch(checked(many));
@@ -123,9 +123,9 @@ async fn what_stays_of_a_command_where_the_first_process_waits_for_no_children_i
     assert!(unreaped(&few) >= 2);
     assert_eq!(failures(&scheduler, &reaped).1, "the command did not end within 500 ms");
     assert_eq!(unreaped(&reaped), 0);
-    wait_for("no more to be run", || failures(&scheduler, &many).1.contains("is not run any more: 256")).await;
+    wait_for("the check to be suspended", || failures(&scheduler, &many).1.contains("is not run any more: 256")).await;
     let left = unreaped(&many);
-    assert!((256..=256 + 102).contains(&left), "{left}: the last one was begun below the limit");
+    assert!((256..=256 + 102).contains(&left), "{left}: the last check started below the limit");
     for it in [few, many, reaped] {
         scheduler.stop(it.instance);
     }
@@ -133,7 +133,7 @@ async fn what_stays_of_a_command_where_the_first_process_waits_for_no_children_i
 
 const BARE: &str = "ekiden-agent-test-bare:1";
 
-/// An image of one program, without a shell.
+/// Builds an image with one binary and no shell.
 fn bare_image() -> bool {
     if docker(&["image", "inspect", BARE]).0 {
         return true;
@@ -145,7 +145,7 @@ fn bare_image() -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_image_without_a_shell_is_named_as_the_reason() {
+async fn reports_missing_shell() {
     if !docker_is_here() || !bare_image() {
         return;
     }
@@ -163,7 +163,7 @@ async fn an_image_without_a_shell_is_named_as_the_reason() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_readiness_check_shows_no_answer_of_another_service_on_the_node() {
+async fn readiness_hides_response_of_other_process() {
     if !docker_is_here() {
         return;
     }
@@ -205,5 +205,5 @@ async fn a_readiness_check_shows_no_answer_of_another_service_on_the_node() {
     wait_for("answers", || answer(&thief).is_some() && answer(&honest).is_some_and(|it| it.0 == 200)).await;
     let (status, body) = answer(&thief).unwrap();
     assert!(status == 200 && body.starts_with("(not shown"), "{body}");
-    assert_eq!(answer(&honest), Some((200, "fine\n".to_owned())), "its own it may show");
+    assert_eq!(answer(&honest), Some((200, "fine\n".to_owned())), "its own response is shown");
 }

@@ -1,4 +1,4 @@
-//! What is mounted into containers, on a real Docker engine: volumes that stay, sandboxes, and what is fetched.
+//! Tests of volumes, sandboxes and fetched files on a real Docker daemon.
 
 use crate::common::{Running, Scheduler, app, container_of, docker, docker_is_here, wait_for};
 use model::protocol::{Assignment, Seen};
@@ -28,7 +28,7 @@ async fn gone(scheduler: &Scheduler, it: &Assignment) {
     wait_for("removal", || scheduler.is_removed(it.instance)).await;
 }
 
-/// What below the agents' places for host volumes is of this directory's.
+/// Returns the host volume staging directories of the agent whose data directory is `dir`.
 fn places(dir: &std::path::Path) -> Vec<std::path::PathBuf> {
     let id = std::fs::read_to_string(dir.join("id")).unwrap();
     let root = std::path::Path::new("/run/ekiden/volumes").join(id.trim());
@@ -36,7 +36,7 @@ fn places(dir: &std::path::Path) -> Vec<std::path::PathBuf> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn host_volumes_are_the_directories_that_were_checked_and_leave_nothing() {
+async fn mounts_validated_host_volumes_and_cleans_up() {
     if !docker_is_here() {
         return;
     }
@@ -70,28 +70,28 @@ async fn host_volumes_are_the_directories_that_were_checked_and_leave_nothing() 
         assert_eq!(end.kind, EndKind::Finished, "{end:?}");
     }
     assert_eq!(std::fs::read_to_string(node.join("allowed/new/one/h")).unwrap(), "new\n");
-    wait_for("the places to be cleared", || places(dir.path()).is_empty()).await;
+    wait_for("the staging directories to be removed", || places(dir.path()).is_empty()).await;
 
-    // A running container has its mount; whatever is swapped on the node, and whoever looks after it.
+    // A running container keeps its mount, even if the host path is swapped or the agent restarts.
     std::fs::rename(node.join("allowed/data"), node.join("allowed/moved")).unwrap();
     std::os::unix::fs::symlink("../secret", node.join("allowed/data")).unwrap();
     let name = container_of(writer.instance);
     assert_eq!(docker(&["exec", &name, "cat", "/data/f"]).1, "data");
     agent.kill().await;
-    // As a crash between mount and start leaves it.
+    // Simulate a crash between mount and start.
     let id = std::fs::read_to_string(dir.path().join("id")).unwrap();
     let left = std::path::Path::new("/run/ekiden/volumes").join(id.trim()).join("0/0");
     std::fs::create_dir_all(&left).unwrap();
     let bind = |it: &[&str]| assert!(std::process::Command::new("mount").args(it).status().unwrap().success());
     bind(&["--bind", &node.join("allowed/moved").display().to_string(), &left.display().to_string()]);
     let _agent = Running::new(args);
-    wait_for("the places to be cleared", || places(dir.path()).is_empty()).await;
-    assert!(node.join("allowed/moved/f").exists(), "what they showed stays");
+    wait_for("the staging directories to be removed", || places(dir.path()).is_empty()).await;
+    assert!(node.join("allowed/moved/f").exists(), "the mounted data is intact");
     assert_eq!(docker(&["exec", &name, "cat", "/data/f"]).1, "data");
     gone(&scheduler, &writer).await;
 }
 
-/// What the agents of this program log.
+/// Captures the log output of this process's agents.
 #[derive(Clone, Default)]
 struct Log(Arc<Mutex<Vec<u8>>>);
 
@@ -112,7 +112,7 @@ impl Write for Log {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn data_outlive_instances_and_agents_until_their_end_is_ordered() {
+async fn persistent_volume_survives_until_destroyed() {
     if !docker_is_here() {
         return;
     }
@@ -123,11 +123,11 @@ async fn data_outlive_instances_and_agents_until_their_end_is_ordered() {
     let agent = Running::new(scheduler.args(dir.path()));
     let write = "echo one > data/f; echo two > /var/lib/db/f; exec sleep 1000";
     let mut spec = resident(&format!("cd $MESOS_SANDBOX && {write}"), &["data", "/var/lib/db"]);
-    // Whoever it runs as may write.
+    // Any user may write to the volume.
     spec.run.user = Some("4711".into());
     let first = on(None, scheduler.launch(spec));
     scheduler.assign(std::slice::from_ref(&first));
-    wait_for("the first", || scheduler.is_running(first.instance)).await;
+    wait_for("the first instance", || scheduler.is_running(first.instance)).await;
     let name = container_of(first.instance);
     wait_for("the files", || docker(&["exec", &name, "cat", "/var/lib/db/f"]).1 == "two").await;
     agent.kill().await;
@@ -139,12 +139,12 @@ async fn data_outlive_instances_and_agents_until_their_end_is_ordered() {
     let spec = resident(&format!("cd $MESOS_SANDBOX && {check}; exec sleep 1000"), &["data", "/var/lib/db"]);
     let second = on(Some(reservation), scheduler.launch(spec.clone()));
     scheduler.assign(std::slice::from_ref(&second));
-    wait_for("the second", || scheduler.is_running(second.instance)).await;
+    wait_for("the second instance", || scheduler.is_running(second.instance)).await;
     let volumes = dir.path().join("volumes").join(reservation.to_string());
-    wait_for("the second to find what the first wrote", || volumes.join("data/seen").exists()).await;
+    wait_for("the second instance to read the first one's data", || volumes.join("data/seen").exists()).await;
 
-    // What the agent knows to have it, the core holds by itself. Without its memory it does not know of the second any
-    // more, but Docker does.
+    // The agent's core protects volumes that it knows are in use. Without its saved assignments, only Docker knows
+    // about the second instance.
     agent.end().await.unwrap();
     std::fs::remove_file(dir.path().join("assignments")).unwrap();
     let order = scheduler.forget(second.instance);
@@ -152,17 +152,17 @@ async fn data_outlive_instances_and_agents_until_their_end_is_ordered() {
     wait_for("a connection", || scheduler.book.lock().unwrap().connections == 3).await;
     scheduler.destroy(reservation);
     let refusal = format!("the containers of {} still have them", second.instance);
-    wait_for("the refusal", || log.has(&refusal)).await;
-    assert!(volumes.join("data/f").exists(), "a container has it still");
+    wait_for("the destroy request to be refused", || log.has(&refusal)).await;
+    assert!(volumes.join("data/f").exists(), "a container still uses the volume");
     scheduler.assign(&[order]);
     gone(&scheduler, &second).await;
-    wait_for("the destruction", || scheduler.book.lock().unwrap().destroyed.contains(&reservation)).await;
+    wait_for("the volume to be destroyed", || scheduler.book.lock().unwrap().destroyed.contains(&reservation)).await;
     assert!(!volumes.exists());
     agent.end().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nobody_starts_on_data_that_were_lost() {
+async fn refuses_to_start_on_lost_volume() {
     if !docker_is_here() {
         return;
     }
@@ -171,7 +171,7 @@ async fn nobody_starts_on_data_that_were_lost() {
     let spec = resident("exec sleep 1000", &["/data"]);
     let first = on(None, scheduler.launch(spec.clone()));
     scheduler.assign(std::slice::from_ref(&first));
-    wait_for("the first", || scheduler.is_running(first.instance)).await;
+    wait_for("the first instance", || scheduler.is_running(first.instance)).await;
     gone(&scheduler, &first).await;
     std::fs::remove_dir_all(dir.path().join("volumes")).unwrap();
     let second = on(Some(first.instance), scheduler.launch(spec.clone()));
@@ -181,14 +181,14 @@ async fn nobody_starts_on_data_that_were_lost() {
     assert!(end.message.contains("was on this node and is gone") && end.message.contains("wipe=true"), "{end:?}");
     scheduler.destroy(first.instance);
     gone(&scheduler, &second).await;
-    wait_for("the destruction", || scheduler.book.lock().unwrap().destroyed.contains(&first.instance)).await;
+    wait_for("the volume to be destroyed", || scheduler.book.lock().unwrap().destroyed.contains(&first.instance)).await;
     let third = on(None, scheduler.launch(spec));
     scheduler.assign(std::slice::from_ref(&third));
-    wait_for("a new beginning", || scheduler.is_running(third.instance)).await;
+    wait_for("an instance on a new volume", || scheduler.is_running(third.instance)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_external_volume_is_its_driver_s() {
+async fn external_volume_uses_allowed_driver() {
     if !docker_is_here() {
         return;
     }
@@ -216,7 +216,7 @@ async fn an_external_volume_is_its_driver_s() {
     let second = with("local", "test \"$(cat /data/f)\" = kept");
     scheduler.assign(std::slice::from_ref(&second));
     let end = scheduler.ended(second.instance).await;
-    assert_eq!(end.kind, EndKind::Finished, "it outlives the container: {end:?}");
+    assert_eq!(end.kind, EndKind::Finished, "the volume outlives the container: {end:?}");
     let other = with("rexray", "true");
     scheduler.assign(std::slice::from_ref(&other));
     let end = scheduler.ended(other.instance).await;
@@ -226,7 +226,7 @@ async fn an_external_volume_is_its_driver_s() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_fetched_is_in_the_sandbox_before_the_start_and_goes_with_the_instance() {
+async fn fetches_into_sandbox_before_start_and_cleans_up() {
     if !docker_is_here() {
         return;
     }
@@ -256,14 +256,14 @@ async fn what_is_fetched_is_in_the_sandbox_before_the_start_and_goes_with_the_in
     scheduler.assign(std::slice::from_ref(&it));
     wait_for("an instance", || scheduler.is_running(it.instance)).await;
     let written = dir.path().join(format!("sandboxes/{}/sandbox/written", it.instance));
-    wait_for("what it writes", || written.exists()).await;
+    wait_for("the file it writes", || written.exists()).await;
     let staging = |text: &str| {
         let book = scheduler.book.lock().unwrap();
         book.history.iter().any(|(_, it)| matches!(&it.seen, Seen::Staging { message } if message.starts_with(text)))
     };
-    assert!(staging("fetching file://") || staging("unpacking file://"), "its progress is told");
+    assert!(staging("fetching file://") || staging("unpacking file://"), "progress is reported");
     gone(&scheduler, &it).await;
-    wait_for("its sandbox to go", || !written.exists()).await;
+    wait_for("its sandbox to be removed", || !written.exists()).await;
 
     let mut missing = spec.clone();
     missing.run.fetch = vec![fetch("none.tgz", false)];

@@ -1,4 +1,4 @@
-//! Whole members in one process: logs on disk, real sockets, and leadership that goes from one to another.
+//! In-process tests of complete servers with on-disk logs, real sockets and leader changes.
 
 mod membership;
 
@@ -15,19 +15,19 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-/// No step of these tests takes longer.
+/// Timeout for each test step.
 const PATIENCE: Duration = Duration::from_secs(20);
 
 struct Group {
     controls: BTreeMap<u64, Control>,
-    /// What comes to the API of each from other members.
+    /// The forwarded API connections that each server receives.
     apis: BTreeMap<u64, mpsc::Receiver<FromMember>>,
     shutdown: CancellationToken,
     dirs: Vec<tempfile::TempDir>,
 }
 
 impl Group {
-    /// Starts so many members and waits until one of them leads.
+    /// Starts `n` servers.
     async fn start(n: u64) -> Self {
         let mut listeners = BTreeMap::new();
         let mut members = BTreeMap::new();
@@ -71,7 +71,7 @@ impl Group {
         group
     }
 
-    /// The member that leads, once every member knows it and its office is open.
+    /// Waits until all servers agree on an active leader other than `but`, and returns it.
     async fn leader(&self, but: Option<u64>) -> u64 {
         let known = async {
             let mut watch = self.controls[&1].inner.replica.watch();
@@ -105,7 +105,7 @@ async fn the_disks_of_all_initial_servers_are_recorded() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_abdicates_is_followed_by_another() {
+async fn leader_steps_down_to_another_server() {
     let group = Group::start(3).await;
     let first = group.leader(None).await;
     let follower = group.controls.iter().find(|(id, _)| **id != first).unwrap().1;
@@ -113,24 +113,24 @@ async fn a_leader_that_abdicates_is_followed_by_another() {
     assert_eq!(refused, SubmitError::NotLeader { leader: Some(format!("member-{first}:8080")) });
 
     group.controls[&first].abdicate().await.unwrap();
-    assert!(!group.controls[&first].leadership().leading, "it is done when it is answered");
+    assert!(!group.controls[&first].leadership().leading, "the transfer is complete when the call returns");
     let second = group.leader(Some(first)).await;
 
-    let view = group.controls[&second].view(Freshness::Linearizable).await.expect("the new leader answers");
+    let view = group.controls[&second].view(Freshness::Linearizable).await.expect("the new leader serves reads");
     group.controls[&second].abdicate().await.unwrap();
     let third = group.leader(Some(second)).await;
-    let later = group.controls[&third].view(Freshness::Linearizable).await.expect("and so does the next");
+    let later = group.controls[&third].view(Freshness::Linearizable).await.expect("the next leader serves reads");
     assert!(later.index() >= view.index(), "nothing is lost");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_reaches_the_api_of_another_and_is_known_there() {
+async fn forwards_api_connection_with_server_identity() {
     let mut group = Group::start(3).await;
     let mut there = group.controls[&1].reach("member-2:8080").await.unwrap();
     there.write_all(b"GET").await.unwrap();
     there.flush().await.unwrap();
     let arrived = tokio::time::timeout(PATIENCE, group.apis.get_mut(&2).unwrap().recv()).await;
-    let mut arrived = arrived.expect("it is taken").expect("the member runs");
+    let mut arrived = arrived.expect("the connection is accepted").expect("the server is running");
     let mut said = [0; 3];
     arrived.stream.read_exact(&mut said).await.unwrap();
     assert_eq!((arrived.member, &said), (1, b"GET"));
@@ -139,37 +139,37 @@ async fn a_member_reaches_the_api_of_another_and_is_known_there() {
 }
 
 #[test]
-fn only_the_first_gap_is_one_that_a_reader_asked_for() {
+fn only_first_gap_is_reported_as_gap() {
     let told = |may_miss| items(Next::Gap(7), may_miss).unwrap().remove(0);
     assert!(matches!(told(true), EventItem::Gap { through: 7 }));
-    assert!(matches!(told(false), EventItem::Lagged), "whoever reads along was too slow");
+    assert!(matches!(told(false), EventItem::Lagged), "a later gap means that the subscriber lagged");
     assert!(items(Next::End, true).is_none());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_alone_has_nobody_to_hand_over_to() {
+async fn single_server_cannot_step_down() {
     let group = Group::start(1).await;
     group.leader(None).await;
     let refused = group.controls[&1].abdicate().await.unwrap_err();
     assert!(refused.to_string().contains("only member"), "{refused}");
-    assert!(group.controls[&1].leadership().leading, "it goes on");
-    group.controls[&1].view(Freshness::Linearizable).await.expect("and answers");
+    assert!(group.controls[&1].leadership().leading, "it is still the leader");
+    group.controls[&1].view(Freshness::Linearizable).await.expect("it still serves reads");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_full_disk_is_named_with_its_member_and_directory() {
+async fn disk_full_error_names_server_and_directory() {
     let group = Group::start(1).await;
     let refused = group.controls[&1].explain(replica::SubmitError::Refused(Refused::DiskFull)).to_string();
     let dir = group.dirs[0].path().display();
     assert!(refused.ends_with(&format!("the disk of member 1 is full: make room for {dir} on member-1")), "{refused}");
 }
 
-/// Dials a member with this agent's certificate.
+/// Connects to a server with this agent's certificate.
 async fn dial(address: &str, agent: u64) -> Link<Stream> {
     Link::new(identity(Role::Agent(agent)).connect(address, None).await.unwrap())
 }
 
-/// Dials a member as the agent of `n1`, whose identity is 1, with this agent's certificate.
+/// Sends a hello as node `n1`, whose agent ID is 1, using the certificate of `agent`.
 async fn hello_by(agent: u64, address: &str, relay: bool) -> Link<Stream> {
     introduced(dial(address, agent).await, relay).await
 }
@@ -204,7 +204,7 @@ async fn hello(address: &str, relay: bool) -> Link<Stream> {
     hello_by(1, address, relay).await
 }
 
-/// The next message that is no answer to a sign of life.
+/// Returns the next message, skipping heartbeat responses, queries and cluster info.
 async fn next(link: &mut Link<Stream>) -> ToAgent {
     loop {
         let message = tokio::time::timeout(PATIENCE, link.receive::<ToAgent>()).await.expect("in time");
@@ -215,7 +215,7 @@ async fn next(link: &mut Link<Stream>) -> ToAgent {
     }
 }
 
-/// The next message that does not say what to keep of the cluster.
+/// Returns the next message, skipping cluster info.
 async fn said(link: &mut Link<Stream>) -> ToAgent {
     loop {
         match link.receive().await.expect("a message") {
@@ -225,15 +225,15 @@ async fn said(link: &mut Link<Stream>) -> ToAgent {
     }
 }
 
-/// Waits until a leader has founded the cluster.
+/// Waits until the cluster is bootstrapped.
 async fn founded(control: &Control) {
     let mut watch = control.inner.replica.watch();
     let founded = watch.wait_for(|it| it.view.cluster() != ClusterId::default());
-    tokio::time::timeout(PATIENCE, founded).await.expect("in time").expect("it runs");
+    tokio::time::timeout(PATIENCE, founded).await.expect("in time").expect("the replica is running");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_agent_that_reaches_a_follower_only_is_served_through_it() {
+async fn follower_relays_agent_to_leader() {
     let group = Group::start(3).await;
     let leader = group.leader(None).await;
     founded(&group.controls[&leader]).await;
@@ -244,7 +244,7 @@ async fn an_agent_that_reaches_a_follower_only_is_served_through_it() {
     let mut asks = hello(&follower_at, false).await;
     assert_eq!(next(&mut asks).await, ToAgent::Elsewhere { leader: Some(link_of(leader)) });
 
-    // Who is asked to pass a session on may have come to lead meanwhile.
+    // A server that is asked to relay may have become the leader.
     let mut direct = hello(&link_of(leader), true).await;
     assert!(matches!(next(&mut direct).await, ToAgent::Welcome { direct: true, .. }));
 
@@ -257,29 +257,29 @@ async fn an_agent_that_reaches_a_follower_only_is_served_through_it() {
     assert_eq!(group.controls[&leader].hub().sessions(|it| it.len()), 1);
     assert!(follower.hub().sessions(|it| it.is_empty()));
 
-    // So is its answer to a question, over a connection of its own.
+    // Query responses are relayed too, over their own connection.
     let hub = group.controls[&leader].hub().clone();
     let asking = tokio::spawn(async move { hub.ask(&NodeId::new("n1"), &Question::Logs(LogQuery::default())).await });
-    let ToAgent::Open { ticket } = said(&mut relayed).await else { panic!("a question") };
+    let ToAgent::Open { ticket } = said(&mut relayed).await else { panic!("expected a query") };
     let mut other = dial(&follower_at, 2).await;
     other.send(&Greeting::<()>::Stream { ticket, relay: true, passed_on: None }).await.unwrap();
-    assert!(other.receive::<Question>().await.is_err(), "another agent was asked");
+    assert!(other.receive::<Question>().await.is_err(), "the ticket belongs to another agent");
     let mut stream = dial(&follower_at, 1).await;
     stream.send(&Greeting::<()>::Stream { ticket, relay: true, passed_on: None }).await.unwrap();
     assert_eq!(stream.receive::<Question>().await.unwrap(), Question::Logs(LogQuery::default()));
     stream.send(&LogAnswer::End).await.unwrap();
-    let mut answers = asking.await.unwrap().expect("it is there");
+    let mut answers = asking.await.unwrap().expect("the agent connects");
     assert_eq!(answers.receive::<LogAnswer>().await.unwrap(), LogAnswer::End);
     let mut stranger = dial(&follower_at, 1).await;
     stranger.send(&Greeting::<()>::Stream { ticket: 42, relay: true, passed_on: None }).await.unwrap();
-    assert!(stranger.receive::<Question>().await.is_err(), "who was asked nothing is hung up on");
+    assert!(stranger.receive::<Question>().await.is_err(), "a connection with an unknown ticket is closed");
 
     group.controls[&leader].abdicate().await.unwrap();
-    assert!(matches!(next(&mut relayed).await, ToAgent::Elsewhere { .. }), "its leader is none any more");
+    assert!(matches!(next(&mut relayed).await, ToAgent::Elsewhere { .. }), "the relayed agent is redirected after a leader change");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_agent_speaks_for_its_own_node_only() {
+async fn agent_can_only_register_its_own_node() {
     let group = Group::start(3).await;
     let leader = group.leader(None).await;
     founded(&group.controls[&leader]).await;
@@ -293,13 +293,13 @@ async fn an_agent_speaks_for_its_own_node_only() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_agent_that_is_invited_anew_is_heard_by_what_it_got_then_and_by_nothing_else() {
+async fn rejoining_revokes_previous_agent_certificate() {
     let group = Group::start(3).await;
     let leader = group.leader(None).await;
     let control = &group.controls[&leader];
     let mut watch = control.inner.replica.watch();
     let rises = watch.wait_for(|it| it.view.level() == cluster::state::level::LEVEL);
-    tokio::time::timeout(PATIENCE, rises).await.expect("in time").expect("it runs");
+    tokio::time::timeout(PATIENCE, rises).await.expect("in time").expect("the replica is running");
     let addresses: Vec<String> = (1..=3).map(|id| control.hub().link_of(id).unwrap()).collect();
     let mut before = Vec::new();
     for address in &addresses {
@@ -310,10 +310,10 @@ async fn an_agent_that_is_invited_anew_is_heard_by_what_it_got_then_and_by_nothi
     let since = control.admit(Invited::Agent(Some(1))).await.unwrap();
     for mut agent in before {
         let ended = async { while agent.receive::<ToAgent>().await.is_ok() {} };
-        tokio::time::timeout(PATIENCE, ended).await.expect("open connections end");
+        tokio::time::timeout(PATIENCE, ended).await.expect("open connections are closed");
     }
     for address in &addresses {
-        // A member that follows hears of it a moment later.
+        // Followers apply the revocation slightly later.
         let refused = async {
             loop {
                 if let ToAgent::Refused { reason } = next(&mut hello(address, true).await).await {
@@ -321,7 +321,7 @@ async fn an_agent_that_is_invited_anew_is_heard_by_what_it_got_then_and_by_nothi
                 }
             }
         };
-        let reason = tokio::time::timeout(PATIENCE, refused).await.expect("it is refused");
+        let reason = tokio::time::timeout(PATIENCE, refused).await.expect("the agent is rejected");
         assert!(reason.contains("`ekiden server invite agent --node-id 0000000000000001`"), "{reason}");
         let mut applicant = dial(address, 1).await;
         let renewal = Application::renewal(&Request::new().unwrap());
@@ -335,7 +335,7 @@ async fn an_agent_that_is_invited_anew_is_heard_by_what_it_got_then_and_by_nothi
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_agent_of_a_deposed_leader_is_told_and_finds_the_next() {
+async fn deposed_leader_redirects_agent() {
     let group = Group::start(3).await;
     let first = group.leader(None).await;
     founded(&group.controls[&first]).await;
@@ -344,7 +344,7 @@ async fn an_agent_of_a_deposed_leader_is_told_and_finds_the_next() {
     assert!(matches!(next(&mut agent).await, ToAgent::Welcome { .. }));
     group.controls[&first].abdicate().await.unwrap();
     while !matches!(next(&mut agent).await, ToAgent::Elsewhere { .. }) {}
-    assert!(agent.receive::<ToAgent>().await.is_err(), "nobody is kept where nobody leads");
+    assert!(agent.receive::<ToAgent>().await.is_err(), "the former leader closes the connection");
     let second = group.leader(Some(first)).await;
     let address = group.controls[&second].hub().link_of(second).unwrap();
     let mut agent = hello(&address, false).await;

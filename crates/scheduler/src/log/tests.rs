@@ -1,4 +1,4 @@
-//! What survives, what is cut off, and what is refused.
+//! Tests of log durability, torn-tail truncation and corruption detection.
 
 use std::sync::Arc;
 
@@ -46,7 +46,7 @@ fn indices(recovered: &Recovered) -> Vec<u64> {
     recovered.entries.iter().map(|it| it.index).collect()
 }
 
-/// A disk with frames 1 to `n`, one entry each, over several segments.
+/// Returns a log with frames 1 to `n`, one entry each, across several segments.
 fn filled(n: u64) -> (Memory, Log) {
     let disk = Memory::new();
     let (mut log, recovered) = open(&disk).unwrap();
@@ -64,7 +64,7 @@ fn last_segment(disk: &Memory) -> String {
 }
 
 #[test]
-fn what_was_appended_is_there_after_a_power_cut() {
+fn appended_frames_survive_power_loss() {
     let (disk, log) = filled(40);
     assert!(log.segments.len() > 2);
     disk.crash(|_| 0);
@@ -76,7 +76,7 @@ fn what_was_appended_is_there_after_a_power_cut() {
 }
 
 #[test]
-fn an_entry_with_a_known_index_cuts_the_log_off() {
+fn entry_with_existing_index_truncates_log() {
     let (disk, mut log) = filled(20);
     log.append(&frame(2, 11, 12..=14, 5)).unwrap();
     let (_, recovered) = open(&disk).unwrap();
@@ -86,14 +86,14 @@ fn an_entry_with_a_known_index_cuts_the_log_off() {
 }
 
 #[test]
-fn a_frame_with_gaps_is_refused() {
+fn rejects_frame_with_index_gap() {
     let (disk, mut log) = filled(3);
     log.append(&frame(1, 3, [4, 6], 10)).unwrap();
     assert!(matches!(open(&disk), Err(Error::Damaged { .. })));
 }
 
 #[test]
-fn a_frame_longer_than_a_segment_gets_its_own() {
+fn oversized_frame_gets_own_segment() {
     let (disk, mut log) = filled(3);
     log.append(&frame(1, 3, 4..=6, 5000)).unwrap();
     log.append(&frame(1, 6, [7], 10)).unwrap();
@@ -103,7 +103,7 @@ fn a_frame_longer_than_a_segment_gets_its_own() {
 }
 
 #[test]
-fn a_torn_tail_is_cut_off_at_every_byte() {
+fn truncates_tail_torn_at_any_byte() {
     let (whole, _) = filled(30);
     let name = last_segment(&whole);
     let bytes = Bytes::from(whole.read(&name).unwrap());
@@ -118,12 +118,12 @@ fn a_torn_tail_is_cut_off_at_every_byte() {
         disk.write_at(&name, torn as u64, &vec![0; scan.end - torn]).unwrap();
         disk.sync(&name).unwrap();
         let (mut log, recovered) = open(&disk).unwrap();
-        // Zeros at the end of a frame may be what stood there.
+        // The frame stays intact if the zeroed bytes were already zero.
         let n = recovered.entries.len() as u64;
         assert!(n == 29 || (n == 30 && torn > start), "{n} entries when torn at {torn}");
         assert_eq!(log.next_number(), n + 1);
 
-        // The wiped place can be written again.
+        // The zeroed space can be reused.
         log.append(&frame(2, 29, [30], 3)).unwrap();
         disk.crash(|_| 0);
         let (_, again) = open(&disk).unwrap();
@@ -133,7 +133,7 @@ fn a_torn_tail_is_cut_off_at_every_byte() {
 }
 
 #[test]
-fn a_flipped_bit_before_the_last_frame_is_refused_with_its_place() {
+fn reports_bit_flip_before_last_frame() {
     let (whole, _) = filled(30);
     let mut names = whole.list().unwrap();
     names.retain(|it| it.starts_with("segment-"));
@@ -147,7 +147,7 @@ fn a_flipped_bit_before_the_last_frame_is_refused_with_its_place() {
         let end = if is_last { scan.end - last.len() } else { scan.end };
         for at in (0..end).step_by(3) {
             if at < segment::HEADER && (12..16).contains(&at) || (36..segment::HEADER).contains(&at) {
-                continue; // Zeros that say nothing.
+                continue; // Unused header bytes.
             }
             let disk = whole.fork();
             disk.flip(name, at, 1 << (at % 8));
@@ -156,7 +156,7 @@ fn a_flipped_bit_before_the_last_frame_is_refused_with_its_place() {
                 Err(Error::Version { .. }) => assert!((8..12).contains(&at)),
                 Err(other) => panic!("{other} for byte {at} of {name}"),
                 Ok((_, recovered)) => {
-                    // Only the padding between frames may change without anybody noticing.
+                    // Only a flip in the padding between frames can go undetected.
                     assert_eq!(recovered.entries.len(), 30, "byte {at} of {name}");
                 }
             }
@@ -165,7 +165,7 @@ fn a_flipped_bit_before_the_last_frame_is_refused_with_its_place() {
 }
 
 #[test]
-fn a_missing_segment_is_refused() {
+fn rejects_missing_segment() {
     let (disk, log) = filled(60);
     let middle = segment::name(log.segments[1].sequence);
     let last = last_segment(&disk);
@@ -182,14 +182,14 @@ fn a_missing_segment_is_refused() {
 }
 
 #[test]
-fn compaction_recycles_and_stale_frames_never_verify() {
+fn recycled_segments_ignore_stale_frames() {
     let (disk, mut log) = filled(60);
     let n_before = log.segments.len();
     write_snapshot(&disk, &snapshot(50, 1, 61)).unwrap();
     log.compact(50).unwrap();
     assert!(log.segments.len() < n_before);
     assert_eq!(log.spares.len(), SPARES_MAX);
-    // Shorter frames than the first time, so that old ones stand behind the new ones in full.
+    // Use shorter frames, so that complete stale ones remain after the new ones.
     for index in 61..=75 {
         log.append(&frame(1, index - 1, [index], 20)).unwrap();
         let disk = disk.fork();
@@ -203,7 +203,7 @@ fn compaction_recycles_and_stale_frames_never_verify() {
 }
 
 #[test]
-fn hard_state_outlives_the_segment_it_was_written_in() {
+fn hard_state_survives_compaction() {
     let (disk, mut log) = filled(1);
     let mut voted = frame(9, 1, [], 0);
     voted.hard_state.as_mut().unwrap().vote = 3;
@@ -224,7 +224,7 @@ fn hard_state_outlives_the_segment_it_was_written_in() {
 fn an_installed_snapshot_replaces_the_log() {
     let (disk, mut log) = filled(5);
     write_snapshot(&disk, &snapshot(100, 4, log.next_number())).unwrap();
-    // Cut between file and frame: the snapshot counts, the shorter log does not.
+    // After a crash between the snapshot file and its frame, the snapshot wins over the shorter log.
     let cut = disk.fork();
     cut.crash(|_| 0);
     let (_, recovered) = open(&cut).unwrap();
@@ -245,7 +245,7 @@ fn an_installed_snapshot_replaces_the_log() {
 }
 
 #[test]
-fn an_unfinished_snapshot_does_not_count_and_a_flipped_one_is_refused() {
+fn ignores_unfinished_snapshot_and_rejects_corrupt_one() {
     let (disk, log) = filled(30);
     write_snapshot(&disk, &snapshot(10, 1, log.next_number())).unwrap();
     disk.write_at("unfinished-snapshot-20", 0, b"half").unwrap();
@@ -262,7 +262,7 @@ fn an_unfinished_snapshot_does_not_count_and_a_flipped_one_is_refused() {
 }
 
 #[test]
-fn a_spare_is_made_ahead_and_a_full_disk_is_an_error() {
+fn preallocates_spare_and_fails_on_full_disk() {
     let (disk, mut log) = filled(1);
     while log.offset <= OPTIONS.segment_bytes / 2 {
         let index = log.next_number();
@@ -275,14 +275,14 @@ fn a_spare_is_made_ahead_and_a_full_disk_is_an_error() {
     let sequence = log.segments.back().unwrap().sequence;
     let res = (0..60).try_for_each(|_| log.append(&frame(1, 0, [log.next_number()], 100)));
     assert!(matches!(res, Err(Error::Io { .. })));
-    // The spare was used, the one after it could not be made, and what was acknowledged is there.
+    // The spare was used, the next allocation failed, and all acknowledged frames are intact.
     assert_eq!(log.segments.back().unwrap().sequence, sequence + 1);
     let n_acknowledged = log.next_number() - 1;
     disk.crash(|_| 0);
     assert_eq!(open(&disk).unwrap().1.entries.len() as u64, n_acknowledged);
 }
 
-/// One step of a random life of a log.
+/// One step of a randomized test.
 #[derive(Clone, Debug)]
 enum Step {
     Append { back: u64, n: u64, length: usize },
@@ -302,7 +302,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// What must be found again.
+/// The state that recovery must return.
 #[derive(Clone, Debug, Default)]
 struct Model {
     term: u64,
@@ -317,7 +317,7 @@ impl Model {
     }
 
     fn append(&mut self, back: u64, n: u64, length: usize) -> Frame {
-        let back = if n == 0 { 0 } else { back }; // Nothing new cuts nothing off.
+        let back = if n == 0 { 0 } else { back }; // An empty append truncates nothing.
         self.term += u64::from(back > 0);
         let cut = (self.last() - self.commit).min(back) as usize;
         self.entries.truncate(self.entries.len() - cut);
@@ -338,7 +338,7 @@ impl Model {
     }
 }
 
-/// A generator small enough to stand here.
+/// Returns a minimal seeded random number generator.
 fn chooser(mut seed: u64) -> impl FnMut(u64) -> u64 {
     move |n| {
         seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -350,7 +350,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2000))]
 
     #[test]
-    fn what_was_acknowledged_is_found_again(steps in prop::collection::vec(step(), 1..60)) {
+    fn recovers_every_acknowledged_write(steps in prop::collection::vec(step(), 1..60)) {
         let disk = Memory::new();
         let (mut log, _) = open(&disk).unwrap();
         let mut model = Model::default();
@@ -375,7 +375,7 @@ proptest! {
                 }
                 Step::Install { ahead, cut } => {
                     model.term += 1;
-                    // From inside the uncommitted end of the log to far ahead of it.
+                    // Ranges from inside the uncommitted tail to far beyond it.
                     let index = (model.last() + ahead).saturating_sub(3).max(model.commit + 1);
                     let mark = Mark { index, term: model.term };
                     let file = snapshot(mark.index, mark.term, log.next_number());
@@ -395,7 +395,7 @@ proptest! {
                 }
                 Step::Cut { seed } => disk.crash(chooser(seed)),
                 Step::CutInAppend { n, length, seed } => {
-                    // Everything but the last sync happens: the frame may be there, in part, or not.
+                    // Crash before the final sync, so the frame may be complete, partial or absent.
                     let mut with = model.clone();
                     let mut frame = with.append(0, n, length);
                     frame.snapshot = log.superseded;

@@ -1,4 +1,4 @@
-//! Members in a world of bad days: a network that loses, doubles and delays, disks that forget, starts and ends.
+//! Simulation tests with message loss, duplication and reordering, lost unsynced writes, crashes and restarts.
 
 mod behind;
 mod hostile;
@@ -10,7 +10,7 @@ use super::*;
 use crate::log::{Log, Memory, Options, write_snapshot};
 use crate::machine::{Outcome, Stamp};
 
-/// Remembers every command and its index.
+/// A state machine that records every command with its index.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Ledger {
     lines: Vec<(u64, u64)>,
@@ -52,7 +52,7 @@ impl Machine for Ledger {
 }
 
 fn unreadable() -> Unreadable {
-    Unreadable { reason: "no ledger has that".to_owned() }
+    Unreadable { reason: "invalid ledger data".to_owned() }
 }
 
 fn now(ms: u64) -> Now {
@@ -82,7 +82,7 @@ struct Seat {
     incarnation: u64,
 }
 
-/// Three members and everything between and below them. One seed decides all.
+/// Three members with their network and disks. Deterministic for a given seed.
 struct World {
     rng: Rng,
     seats: BTreeMap<u64, Seat>,
@@ -90,7 +90,7 @@ struct World {
     cut: BTreeSet<(u64, u64)>,
     now: u64,
     next: u64,
-    /// Per ticket: where it was asked, and the highest index acknowledged to anybody before.
+    /// For each ticket, the member it was submitted to and the highest index acknowledged before it.
     asked: BTreeMap<Ticket, (u64, u64)>,
     acknowledged: BTreeMap<u64, u64>,
     refused: BTreeSet<u64>,
@@ -132,7 +132,7 @@ impl World {
         let (log, recovered) = Log::open(Arc::new(seat.disk.clone()), options).unwrap();
         let config = Config {
             incarnation: seat.incarnation,
-            // Nothing random: which member ticks when is up to the seed.
+            // Fixed election timeouts keep the run dependent on the seed alone.
             election_ticks: (10 + id as usize, 11 + id as usize),
             patience_ms: 5_000,
             snapshot_entries: 20,
@@ -150,14 +150,14 @@ impl World {
         seat.chore = None;
         let rng = &mut self.rng;
         seat.disk.crash(|n| rng.below(n));
-        // Some notice at once, and some are wrong.
+        // Some peers notice the crash immediately, and some suspect the wrong member.
         for other in 1..=3 {
             if other != id && self.rng.chance(50) {
                 let gone = if self.rng.chance(80) { id } else { 1 + self.rng.below(3) };
                 self.input(other, Input::Closed(gone));
             }
         }
-        // Whoever asked there gets no answer.
+        // Requests to the crashed member get no response.
         self.asked.retain(|_, it| it.0 != id);
     }
 
@@ -169,7 +169,7 @@ impl World {
         }
     }
 
-    /// Does what the thread of a real member does.
+    /// Mirrors the replica thread's loop.
     fn drain(&mut self, id: u64) {
         loop {
             let seat = self.seats.get_mut(&id).unwrap();
@@ -235,7 +235,7 @@ impl World {
 
     fn answered(&mut self, ticket: Ticket, answer: Result<u64, Refused>) {
         let known = self.asked.remove(&ticket);
-        assert!(known.is_some(), "{ticket:?} is answered once");
+        assert!(known.is_some(), "{ticket:?} gets exactly one result");
         match answer {
             Ok(index) => {
                 self.acknowledged.insert(ticket.0, index);
@@ -247,12 +247,12 @@ impl World {
         }
     }
 
-    /// R2: a read sees everything acknowledged before it was asked.
+    /// Checks that a read sees everything acknowledged before it started.
     fn read(&mut self, ticket: Ticket, res: Result<(), Refused>, applied: u64) {
-        let (_, least) = self.asked.remove(&ticket).expect("answered once");
+        let (_, least) = self.asked.remove(&ticket).expect("a read gets exactly one result");
         if res.is_ok() {
             self.n_reads += 1;
-            assert!(applied >= least, "read at {applied}, acknowledged was {least}");
+            assert!(applied >= least, "read at index {applied}, but {least} was acknowledged");
         }
     }
 
@@ -310,13 +310,13 @@ impl World {
         if self.network.is_empty() {
             return;
         }
-        // Mostly in order, as TCP delivers, sometimes not.
+        // Mostly in order, like TCP, with occasional reordering.
         let at = if self.rng.chance(self.faults) { self.rng.below(self.network.len() as u64) } else { 0 };
         let message = self.network.remove(at as usize);
         self.input(message.to, Input::Peer(message));
     }
 
-    /// Delivers until nothing is on its way; how many messages that were.
+    /// Delivers messages until none is in flight, and returns the count.
     fn deliver_all(&mut self) -> usize {
         let mut n = 0;
         while !self.network.is_empty() {
@@ -327,14 +327,14 @@ impl World {
     }
 
     fn member(&self, id: u64) -> &Member<Ledger> {
-        &self.seats[&id].life.as_ref().expect("it runs").0
+        &self.seats[&id].life.as_ref().expect("the member is running").0
     }
 
     fn leader(&self) -> u64 {
-        (1..=3).find(|it| self.member(*it).status().leading).expect("somebody leads")
+        (1..=3).find(|it| self.member(*it).status().leading).expect("there is a leader")
     }
 
-    /// Agreement, exactly once, durability.
+    /// Checks agreement, at-most-once application, and that rejected commands are not applied.
     fn check(&self) {
         let ledgers: Vec<_> = self.seats.values().filter_map(|it| it.life.as_ref()).collect();
         let longest = ledgers.iter().map(|it| &it.0.machine().lines).max_by_key(|it| it.len());
@@ -349,7 +349,7 @@ impl World {
         numbers.dedup();
         assert_eq!(numbers.len(), n, "nothing is applied twice");
         for number in &self.refused {
-            assert!(numbers.binary_search(number).is_err(), "what was refused is not applied");
+            assert!(numbers.binary_search(number).is_err(), "rejected commands are not applied");
         }
     }
 
@@ -363,7 +363,7 @@ impl World {
         }
     }
 
-    /// Runs without faults until everybody has applied the same, with everything acknowledged in it.
+    /// Runs without faults, then checks that members have caught up and no acknowledged command is lost.
     fn settle(&mut self) {
         self.heal();
         for _ in 0..20_000 {
@@ -373,17 +373,17 @@ impl World {
         let longest = ledgers.iter().map(|it| it.lines.len()).max().unwrap();
         for ledger in &ledgers {
             let behind = longest - ledger.lines.len();
-            assert!(behind < 200, "{behind} behind, {} messages on their way", self.network.len());
+            assert!(behind < 200, "{behind} behind, {} messages in flight", self.network.len());
         }
         let lines: BTreeMap<_, _> = ledgers.iter().flat_map(|it| &it.lines).map(|it| (it.1, it.0)).collect();
         for (number, index) in &self.acknowledged {
-            assert_eq!(lines.get(number), Some(index), "what was acknowledged is there");
+            assert_eq!(lines.get(number), Some(index), "acknowledged commands are applied");
         }
     }
 }
 
 #[test]
-fn every_history_comes_to_rest() {
+fn converges_after_faults() {
     let (mut n_acknowledged, mut n_reads, mut n_installed) = (0, 0, 0);
     for seed in 1..=60 {
         let mut world = World::new(seed);
@@ -394,7 +394,7 @@ fn every_history_comes_to_rest() {
         let before = world.acknowledged.len();
         world.settle();
         world.check();
-        assert!(world.acknowledged.len() > before + 100, "work goes on after the faults, seed {seed}");
+        assert!(world.acknowledged.len() > before + 100, "progress resumes after the faults, seed {seed}");
         n_acknowledged += world.acknowledged.len();
         n_reads += world.n_reads;
         n_installed += world.n_installed;
@@ -405,7 +405,7 @@ fn every_history_comes_to_rest() {
 }
 
 #[test]
-fn a_member_that_lost_its_disk_is_sent_everything_anew() {
+fn member_catches_up_after_disk_loss() {
     for seed in 1..=20 {
         let mut world = World::new(seed);
         world.faults = 0;
@@ -420,7 +420,7 @@ fn a_member_that_lost_its_disk_is_sent_everything_anew() {
 }
 
 #[test]
-fn one_seed_is_one_history() {
+fn simulation_is_deterministic() {
     let run = |seed| {
         let mut world = World::new(seed);
         (0..3_000).for_each(|_| world.step(true));
@@ -432,7 +432,7 @@ fn one_seed_is_one_history() {
 }
 
 #[test]
-fn others_hear_what_is_committed_with_what_comes_next() {
+fn followers_learn_commit_from_next_message() {
     let mut world = World::new(1);
     world.faults = 0;
     (0..3_000).for_each(|_| world.step(false));
@@ -445,18 +445,18 @@ fn others_hear_what_is_committed_with_what_comes_next() {
     };
     world.asked.insert(Ticket(1 << 32), (leader, 0));
     world.input(leader, Input::Submit(Ticket(1 << 32), Payload::new(write).unwrap()));
-    assert_eq!(world.deliver_all(), 4, "each of the others is asked, and answers");
+    assert_eq!(world.deliver_all(), 4, "one append and one response per follower");
     let index = world.acknowledged[&(1 << 32)];
     let applied: Vec<_> = (1..=3).filter(|it| member(&world, *it) >= index).collect();
     assert_eq!(applied, [leader]);
     world.now += 100;
     world.input(leader, Input::Tick);
     world.deliver_all();
-    assert!((1..=3).all(|it| member(&world, it) >= index), "a heartbeat tells them");
+    assert!((1..=3).all(|it| member(&world, it) >= index), "a heartbeat carries the commit index");
 }
 
 #[test]
-fn an_office_that_everybody_hands_on_comes_to_each_member() {
+fn repeated_transfers_reach_every_member() {
     let mut world = World::new(1);
     world.faults = 0;
     (0..3_000).for_each(|_| world.step(false));
@@ -474,7 +474,7 @@ fn an_office_that_everybody_hands_on_comes_to_each_member() {
 }
 
 #[test]
-fn a_single_member_leads_at_once_and_answers() {
+fn single_member_elects_itself_and_serves() {
     let config = Config::new(1, vec![1]);
     let mut member = Member::new(config, Recovered::default(), Ledger::default, now(0)).unwrap();
     let payload = Payload::new(|it: &mut Vec<u8>| -> Result<(), ()> {
@@ -496,7 +496,7 @@ fn a_single_member_leads_at_once_and_answers() {
 }
 
 #[test]
-fn a_command_that_is_bound_to_its_term_is_refused_where_nobody_leads() {
+fn rejects_term_bound_command_without_leader() {
     let config = Config::new(1, vec![1, 2, 3]);
     let mut member = Member::new(config, Recovered::default(), Ledger::default, now(0)).unwrap();
     let payload = || {
@@ -510,5 +510,5 @@ fn a_command_that_is_bound_to_its_term_is_refused_where_nobody_leads() {
     member.handle(Input::Submit(Ticket(2), payload().bound()), now(10));
     member.ready();
     let answers = member.apply().unwrap().answers;
-    assert_eq!(answers, [(Ticket(2), Err(Refused::NoLeader))], "the other one waits for a leader");
+    assert_eq!(answers, [(Ticket(2), Err(Refused::NoLeader))], "the unbound command waits for a leader");
 }

@@ -1,4 +1,4 @@
-//! Messages cross real sockets, in order; strangers are refused.
+//! Transport tests over real sockets: ordering, reconnects and rejections.
 
 use std::collections::BTreeMap;
 use std::sync::mpsc;
@@ -10,11 +10,11 @@ use raft::eraftpb::{Entry, Message, MessageType};
 
 use super::*;
 
-/// That of the cluster `test`.
+/// The CA of the cluster `test`.
 pub(crate) static AUTHORITY: LazyLock<Authority> =
     LazyLock::new(|| Authority::found("test", SystemTime::now()).unwrap());
 
-/// Somebody of the cluster `test`.
+/// Returns an identity in the cluster `test`.
 pub(crate) fn identity(role: Role) -> Identity {
     let subject = Subject { cluster: "test".to_owned(), role, since: 0 };
     Identity::new(AUTHORITY.papers(&subject, SystemTime::now()).unwrap()).unwrap()
@@ -28,7 +28,7 @@ pub(crate) fn config(id: u64, addresses: &[(u64, String)]) -> Config {
     Config { cluster: "test".to_owned(), id, member, founders, addresses, identity: identity(Role::Member(id)) }
 }
 
-/// Before there is a state.
+/// Returns the membership of a cluster that has no state yet.
 pub(crate) fn look() -> Look {
     Arc::new(|| (Arc::new(cluster::State::new()), crate::member::Group::default()))
 }
@@ -38,7 +38,7 @@ pub(super) fn inbox() -> (Inbox, mpsc::Receiver<News>) {
     (Arc::new(move |news| drop(sender.send(news))), receiver)
 }
 
-/// What member 1 says to member 2 when both are founding a cluster.
+/// Returns server 1's hello to server 2 while both are bootstrapping.
 pub(super) fn hello() -> Hello {
     let member = Member { disk: 1, ..Member::default() };
     Hello { protocol: PROTOCOL, cluster: "test".to_owned(), from: 1, to: 2, member, founders: vec![1, 2] }
@@ -56,7 +56,7 @@ fn message(index: u64, data: usize) -> Message {
     }
 }
 
-/// Listens as member 2 and returns the address, the listener and what comes in.
+/// Listens as server 2. Returns the address, the listener and its events.
 async fn listening() -> (String, Listener, mpsc::Receiver<News>) {
     let socket = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = socket.local_addr().unwrap().to_string();
@@ -98,19 +98,19 @@ async fn messages_arrive_in_order_and_large_snapshots_in_parts() {
     snapshot.mut_snapshot().mut_metadata().index = 9;
     peers.send(vec![message(50, 1), snapshot.clone(), message(52, 1)]);
     let messages = received(&received_news, 3);
-    assert_eq!([messages[0].index, messages[1].index], [50, 52], "the others do not wait for it");
+    assert_eq!([messages[0].index, messages[1].index], [50, 52], "other messages do not wait for the snapshot");
     assert_eq!(messages[2], snapshot);
     let sent = sender_news.recv_timeout(Duration::from_secs(5)).unwrap();
     assert!(matches!(sent, News::SnapshotSent(2, true)), "{sent:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_socket_does_not_take_at_once_is_sent_behind_it_in_order() {
+async fn preserves_order_after_partial_writes() {
     let socket = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let (inbox, _sender_news) = inbox();
     let mut peers = Peers::dial(&config(1, &[(2, socket.local_addr().unwrap().to_string())]), &inbox);
     let (inbox, received_news) = self::inbox();
-    // It waits until the gate is dropped.
+    // The inbox blocks until the gate is dropped.
     let (gate, gated) = std::sync::mpsc::channel::<()>();
     let gated = Mutex::new(gated);
     let inbox: Inbox = Arc::new(move |news| {
@@ -120,7 +120,7 @@ async fn what_a_socket_does_not_take_at_once_is_sent_behind_it_in_order() {
     let listener = Listener::new(config(2, &[(1, String::new())]), inbox, look());
     let (stream, _) = socket.accept().await.unwrap();
     assert!(matches!(listener.accept(stream).await, Ok(Accepted::Peer(1, _))));
-    // Nobody reads beyond the first: more than any socket's buffers take, in messages of many lengths, one by one.
+    // While the receiver is blocked, overflow the socket buffers with single messages of varying size.
     let lengths: Vec<usize> = (1..=400).map(|n| n * 7919 % 100_000).collect();
     for (n, length) in lengths.iter().enumerate() {
         peers.send(vec![message(n as u64, *length)]);
@@ -141,7 +141,7 @@ async fn what_a_socket_does_not_take_at_once_is_sent_behind_it_in_order() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_peer_that_comes_late_or_goes_is_dialled_again() {
+async fn reconnects_to_late_or_restarted_peer() {
     let socket = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = socket.local_addr().unwrap();
     drop(socket);
@@ -160,7 +160,7 @@ async fn a_peer_that_comes_late_or_goes_is_dialled_again() {
         assert_eq!(received(&received_news, 1).len(), 1);
         listener.close();
         drop(received_news);
-        // A broken connection shows itself when something is sent.
+        // A broken connection is only detected on a write.
         for _ in 0..5 {
             peers.send(vec![message(2, 1)]);
             tokio::time::sleep(Duration::from_millis(20)).await;
@@ -169,7 +169,7 @@ async fn a_peer_that_comes_late_or_goes_is_dialled_again() {
 }
 
 #[tokio::test]
-async fn strangers_are_refused_and_counted() {
+async fn rejects_and_counts_invalid_peers() {
     let listener = Listener::new(config(2, &[(1, String::new())]), inbox().0, look());
     let hello = hello();
     let check = |hello: Hello| listener.inner.check(&hello);

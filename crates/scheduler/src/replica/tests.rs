@@ -1,4 +1,4 @@
-//! Whole replicas in one process: real threads, real sockets, real files.
+//! In-process tests of complete replicas with real threads, sockets and files.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -10,7 +10,7 @@ use crate::log::{Dir, Memory};
 use crate::machine::{Outcome, Stamp};
 use crate::peers::{self, Listener};
 
-/// Adds numbers up.
+/// A state machine that adds numbers.
 #[derive(Clone, Debug, Default)]
 struct Sum(u64);
 
@@ -59,7 +59,7 @@ fn alone(dir: &Path, config: Config) -> Handle<Sum> {
     alone_on(Arc::new(opened(dir)), config)
 }
 
-/// The directory, once nobody holds it any more: a process that another test starts has all that is open for a moment.
+/// Opens the directory, retrying while it is locked. A process spawned by another test briefly inherits all open files.
 fn opened(dir: &Path) -> Dir {
     let deadline = Instant::now() + Duration::from_secs(10);
     loop {
@@ -81,7 +81,7 @@ fn alone_measured(disk: Arc<dyn Disk>, config: Config, metrics: Metrics) -> Hand
     starting.run(config, disk, Sum::default, peers, metrics, fatal).unwrap()
 }
 
-/// Waits until the replica's thread has let go of the directory.
+/// Stops the replica and waits until it releases the directory.
 fn stopped(handle: Handle<Sum>, dir: &Path) {
     handle.stop();
     drop(handle);
@@ -102,7 +102,7 @@ impl Trio {
         Self { _dirs: dirs, ..Self::start_on(disks, |_| {}).await }
     }
 
-    /// On disks that can be made full.
+    /// Starts on in-memory disks, which can be made full.
     async fn in_memory(configure: impl Fn(&mut Config)) -> (Self, BTreeMap<u64, Memory>) {
         let disks: BTreeMap<u64, Memory> = (1..=3).map(|id| (id, Memory::new())).collect();
         let shared = disks.values().map(|it| -> Arc<dyn Disk> { Arc::new(it.clone()) }).collect();
@@ -133,7 +133,7 @@ impl Trio {
             let outgoing = Peers::dial(&peers, &starting.inbox());
             let mut config = Config::new(id, vec![1, 2, 3]);
             config.tick = Duration::from_millis(20);
-            // A slow sync is no reason for an election.
+            // A slow sync must not trigger an election.
             config.member.election_ticks = (50, 80);
             configure(&mut config);
             let fatal = |error| panic!("{error}");
@@ -151,7 +151,7 @@ impl Trio {
 }
 
 #[tokio::test]
-async fn what_was_acknowledged_is_there_after_a_restart() {
+async fn acknowledged_commands_survive_restart() {
     let dir = tempfile::tempdir().unwrap();
     let mut sum = 0;
     for round in 1..=4 {
@@ -172,7 +172,7 @@ async fn what_was_acknowledged_is_there_after_a_restart() {
 }
 
 #[tokio::test]
-async fn events_can_be_read_again_and_gaps_are_told() {
+async fn replays_events_and_reports_gaps() {
     let dir = tempfile::tempdir().unwrap();
     let mut config = Config::new(1, vec![1]);
     config.events_bytes = 10;
@@ -197,7 +197,7 @@ async fn events_can_be_read_again_and_gaps_are_told() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn three_replicas_take_commands_anywhere_and_outlive_their_leader() {
+async fn any_replica_accepts_commands_and_survives_leader_stop() {
     let trio = Trio::start().await;
     let leader = trio.leader().await;
     let mut sum = 0;
@@ -222,12 +222,12 @@ async fn three_replicas_take_commands_anywhere_and_outlive_their_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_without_room_hands_over_to_one_that_has_some() {
+async fn leader_with_full_disk_transfers_leadership() {
     let (trio, disks) = Trio::in_memory(|it| it.log.segment_bytes = 16_384).await;
     let full = trio.leader().await;
     disks[&full].set_full(true);
     let mut sum = 0;
-    // Some are refused until the office has changed hands.
+    // Some commands are rejected until leadership moves.
     let mut watch = trio.handles[&full].watch();
     while watch.borrow_and_update().status.leader.is_none_or(|it| it == full) {
         match trio.handles[&full].submit(add(1)).await {
@@ -242,17 +242,17 @@ async fn a_leader_without_room_hands_over_to_one_that_has_some() {
         assert_eq!(
             other.submit(add(1)).await.unwrap().reply,
             sum,
-            "the others take more than the full one has room for"
+            "the others accept more than the full disk could hold"
         );
     }
-    assert!(trio.handles[&full].local() < sum, "it has passed some over");
+    assert!(trio.handles[&full].local() < sum, "the full member has dropped some entries");
     disks[&full].set_full(false);
-    watch.wait_for(|it| it.view == sum).await.expect("it has not ended, and catches up");
+    watch.wait_for(|it| it.view == sum).await.expect("the member is still running and catches up");
     trio.handles.values().for_each(Handle::stop);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_without_room_for_a_snapshot_lives_on_and_takes_it_later() {
+async fn defers_snapshot_until_disk_has_space() {
     let (trio, disks) = Trio::in_memory(|it| {
         it.log.segment_bytes = 16_384;
         (it.member.snapshot_entries, it.member.keep_entries, it.member.snapshot_ticks) = (20, 5, 5);
@@ -261,19 +261,19 @@ async fn a_member_without_room_for_a_snapshot_lives_on_and_takes_it_later() {
     let leader = trio.leader().await;
     let full = leader % 3 + 1;
     disks[&full].set_full(true);
-    // Until it is further behind than the others' logs reach, several times over.
+    // Write until it lags far beyond the others' retained logs.
     while trio.handles[&leader].local() < trio.handles[&full].local() + 200 {
         let _ = trio.handles[&leader].submit(add(1)).await;
-        // The shortage is noticed on another thread.
+        // The full disk is detected on another thread.
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     let sum = trio.handles[&leader].local();
     disks[&full].set_full(false);
-    trio.handles[&full].watch().wait_for(|it| it.view >= sum).await.expect("it has not ended, and catches up");
+    trio.handles[&full].watch().wait_for(|it| it.view >= sum).await.expect("the member is still running and catches up");
     trio.handles.values().for_each(Handle::stop);
 }
 
-/// What a counter says.
+/// Returns a counter's value.
 fn counted(registry: &Registry, name: &str) -> u64 {
     let families = registry.gather();
     let family = families.iter().find(|it| it.name() == name).expect("it is registered");
@@ -281,7 +281,7 @@ fn counted(registry: &Registry, name: &str) -> u64 {
 }
 
 #[tokio::test]
-async fn a_full_disk_refuses_commands_until_there_is_room() {
+async fn full_disk_rejects_commands_until_space_is_freed() {
     let disk = Memory::new();
     let mut config = Config::new(1, vec![1]);
     config.log.segment_bytes = 8192;
@@ -296,13 +296,13 @@ async fn a_full_disk_refuses_commands_until_there_is_room() {
             Ok(answer) => done = answer.reply,
             Err(error) => break error,
         }
-        // The shortage is noticed on another thread, and half a segment here is a dozen commands.
+        // The full disk is detected on another thread, and half a segment holds only a dozen commands.
         tokio::time::sleep(Duration::from_millis(20)).await;
     };
     assert_eq!(refused, SubmitError::Refused(Refused::DiskFull));
     assert_eq!(counted(&registry, "ekiden_raft_refused_total"), 1);
     assert!(handle.is_full());
-    assert_eq!(handle.read().await, Ok(done), "reads go on");
+    assert_eq!(handle.read().await, Ok(done), "reads still work");
     disk.set_full(false);
     while handle.submit(add(1)).await.is_err() {
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -315,7 +315,7 @@ async fn a_full_disk_refuses_commands_until_there_is_room() {
 
 /// Prints commands per second; run with `--release -- --ignored --nocapture`.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "a measurement, not a test"]
+#[ignore = "benchmark"]
 async fn commands_per_second() {
     let dir = tempfile::tempdir_in(".").unwrap();
     let handle = alone(dir.path(), Config::new(1, vec![1]));

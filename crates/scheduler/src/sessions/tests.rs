@@ -1,4 +1,4 @@
-//! Sessions in stories: agents that dial, talk, fall silent, and members that lead, follow and run out of room.
+//! Scenario tests of agent sessions: connects, reports, timeouts, leader changes and full disks.
 
 mod identity;
 mod questions;
@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 const CLUSTER: ClusterId = ClusterId(7);
 
-/// A member with its state, and what its sessions asked for.
+/// A server's sessions and state, with their pending log requests.
 struct Desk {
     sessions: Sessions,
     state: State,
@@ -46,11 +46,11 @@ fn app(definition: &Value) -> cluster::AppSpec {
     let Ok(id) = wire::from_wire::app_id(definition) else { panic!("an id") };
     match wire::from_wire::app(&id, definition, &cluster::Settings::default()) {
         Ok((spec, _)) => spec,
-        Err(problems) => panic!("no app: {problems:?}"),
+        Err(problems) => panic!("invalid app: {problems:?}"),
     }
 }
 
-/// So many small instances.
+/// Returns an app with small instances.
 fn small(instances: u32, label: &str) -> cluster::AppSpec {
     app(&json!({
         "id": "/a", "instances": instances, "cpus": 0.01, "mem": 8, "cmd": "x", "labels": { "l": label },
@@ -59,7 +59,7 @@ fn small(instances: u32, label: &str) -> cluster::AppSpec {
 }
 
 impl Desk {
-    /// A leader of a cluster of one node, `n1`.
+    /// Creates the leader of a cluster with one node, `n1`.
     fn new() -> Self {
         let members = BTreeMap::from([(1, "a:1".to_owned()), (2, "b:1".to_owned())]);
         let mut desk = Self {
@@ -81,7 +81,7 @@ impl Desk {
         let at = self.clock + index;
         let (time, moment) = (Timestamp(at), Moment(at));
         let entry = Entry { index, time, moment, principal: Principal::Leader, command };
-        let applied = self.state.apply(entry).expect("it is accepted");
+        let applied = self.state.apply(entry).expect("the command is accepted");
         self.agenda.note(&self.state, &applied.events);
         for event in &applied.events {
             self.sessions.note(&self.state, event);
@@ -89,7 +89,7 @@ impl Desk {
         self.effects();
     }
 
-    /// Puts an app and launches what it wants.
+    /// Creates or updates an app and launches its instances.
     fn put(&mut self, spec: cluster::AppSpec) {
         self.apply(Command::PutApps { apps: vec![(spec, Expect::Any)], force: true });
         loop {
@@ -121,7 +121,7 @@ impl Desk {
         self.next_link
     }
 
-    /// Answers all that was asked for; commands are applied where that is the answer.
+    /// Completes all pending log requests with `answer`, applying their commands on success.
     fn answer(&mut self, answer: &Answer) -> Vec<Effect> {
         let asked = std::mem::take(&mut self.asked);
         for effect in &asked {
@@ -141,7 +141,7 @@ impl Desk {
         self.effects();
     }
 
-    /// What is sent over a connection now, without assignments.
+    /// Drains a connection's pending actions.
     fn letters(&mut self, link: LinkId) -> Vec<Letter> {
         let mut letters = Vec::new();
         while let Some(letter) = self.sessions.next(link) {
@@ -175,11 +175,11 @@ fn elsewhere(leader: Option<&str>) -> [Letter; 2] {
 }
 
 #[test]
-fn a_node_that_is_known_needs_no_entry_and_a_new_one_does() {
+fn only_new_node_needs_log_entry() {
     let mut desk = Desk::new();
     let known = desk.dial(node(1), false);
     assert!(matches!(desk.asked[..], [Effect::Read { .. }]), "{:?}", desk.asked);
-    assert_eq!(desk.letters(known), [], "not before it is certain that this member leads");
+    assert_eq!(desk.letters(known), [], "no welcome before leadership is confirmed");
     desk.answer(&Answer::Done);
     assert!(matches!(desk.letters(known)[0], Letter::Say(ToAgent::Welcome { pace: Some(_), .. })));
 
@@ -191,16 +191,16 @@ fn a_node_that_is_known_needs_no_entry_and_a_new_one_does() {
 }
 
 #[test]
-fn no_session_outlives_an_office_nor_begins_after_it() {
+fn sessions_end_with_leadership() {
     let mut desk = Desk::new();
     let open = desk.joined(1);
     let joining = desk.dial(node(2), false);
     desk.say(open, FromAgent::Alive);
     desk.sessions.follow(Some(2));
     desk.effects();
-    assert_eq!(desk.letters(open), elsewhere(Some("b:1")), "not even an answer to a sign of life");
+    assert_eq!(desk.letters(open), elsewhere(Some("b:1")), "not even a heartbeat response is sent");
     desk.answer(&Answer::Done);
-    assert_eq!(desk.letters(joining), elsewhere(Some("b:1")), "the answer came too late");
+    assert_eq!(desk.letters(joining), elsewhere(Some("b:1")), "the result arrived too late");
     desk.say(open, FromAgent::Alive);
     assert_eq!((desk.letters(open), desk.heard()), (vec![Letter::End], vec![]));
     let late = desk.dial(node(3), false);
@@ -209,7 +209,7 @@ fn no_session_outlives_an_office_nor_begins_after_it() {
 }
 
 #[test]
-fn an_agent_is_told_once_of_each_change_of_what_it_keeps() {
+fn sends_cluster_info_once_per_change() {
     let mut desk = Desk::new();
     let link = desk.joined(1);
     let (members, authorities) = (BTreeMap::from([(3, "c:1".to_owned())]), vec!["5f".to_owned()]);
@@ -221,7 +221,7 @@ fn an_agent_is_told_once_of_each_change_of_what_it_keeps() {
 }
 
 #[test]
-fn a_member_that_does_not_lead_passes_on_who_cannot_reach_the_leader() {
+fn follower_relays_agent_on_request() {
     let mut desk = Desk::new();
     desk.sessions.follow(Some(2));
     let link = desk.dial(node(1), true);
@@ -234,23 +234,23 @@ fn a_member_that_does_not_lead_passes_on_who_cannot_reach_the_leader() {
         relay: false,
         opens: true,
     };
-    assert_eq!(desk.letters(link), [Letter::Relay { to: 2, hello }], "who takes it for the leader does not pass it on");
+    assert_eq!(desk.letters(link), [Letter::Relay { to: 2, hello }], "the relayed hello must not request another relay");
     desk.say(link, FromAgent::Alive);
     assert_eq!(desk.letters(link), []);
     desk.sessions.follow(None);
-    assert_eq!(desk.letters(link), elsewhere(None), "a relay ends with the leader that it leads to");
+    assert_eq!(desk.letters(link), elsewhere(None), "the relay closes when the leader changes");
     let nowhere = desk.dial(node(1), true);
     assert_eq!(desk.letters(nowhere), elsewhere(None));
 }
 
 #[test]
-fn who_cannot_be_written_down_is_heard_all_the_same() {
+fn heartbeats_count_while_registration_is_blocked() {
     let mut desk = Desk::new();
     let moved = NodeDescription { address: "10.9.9.9".to_owned(), ..node(1) };
     let link = desk.dial(moved, false);
-    assert_eq!(desk.heard(), ["n1"], "it has said hello");
+    assert_eq!(desk.heard(), ["n1"], "the hello counts as a heartbeat");
     desk.answer(&Answer::NotNow);
-    assert_eq!(desk.letters(link), [], "it waits");
+    assert_eq!(desk.letters(link), [], "the agent keeps waiting");
     for _ in 0..20 {
         desk.pass(1_000);
         desk.say(link, FromAgent::Alive);
@@ -261,9 +261,9 @@ fn who_cannot_be_written_down_is_heard_all_the_same() {
     desk.pass(1_000);
     assert!(matches!(&desk.asked[..], [Effect::Submit { command: Command::Register { .. }, .. }]), "{:?}", desk.asked);
     desk.answer(&Answer::Done);
-    assert!(matches!(desk.letters(link)[0], Letter::Say(ToAgent::Welcome { .. })), "there is room again");
+    assert!(matches!(desk.letters(link)[0], Letter::Say(ToAgent::Welcome { .. })), "the disk has space again");
 
-    // An agent that only says it was this node is not.
+    // Heartbeats from another agent that claims the node's name do not count.
     let other = NodeDescription { agent: 99, ..node(1) };
     desk.dial(other, false);
     desk.heard();
@@ -272,7 +272,7 @@ fn who_cannot_be_written_down_is_heard_all_the_same() {
 }
 
 #[test]
-fn a_report_waits_for_room_and_signs_of_life_do_not_wait_for_it() {
+fn blocked_report_does_not_delay_heartbeats() {
     let mut desk = Desk::new();
     desk.put(small(1, "x"));
     let link = desk.joined(1);
@@ -298,7 +298,7 @@ fn observation(instance: InstanceId, health: Health) -> Observation {
 }
 
 #[test]
-fn only_what_changed_goes_into_the_log() {
+fn submits_only_changed_observations() {
     let mut desk = Desk::new();
     desk.put(small(50, "x"));
     let all = |desk: &Desk, odd: Option<usize>| -> Vec<Observation> {
@@ -319,12 +319,12 @@ fn only_what_changed_goes_into_the_log() {
 
     let again = desk.joined(1);
     desk.say(again, FromAgent::Report { sequence: 1, observations: all(&desk, None), destroyed: vec![] });
-    assert_eq!(desk.asked, [], "a new connection tells everything, and nothing of it is new");
+    assert_eq!(desk.asked, [], "a new connection reports everything, but nothing has changed");
     assert_eq!(desk.letters(again), [Letter::Say(ToAgent::Reported { sequence: 1 })]);
     desk.say(again, FromAgent::Report { sequence: 2, observations: all(&desk, Some(7)), destroyed: vec![] });
     assert_eq!(observed(&desk.asked), 1);
 
-    // What is on its way is not in the state yet: compared with that, this one would say nothing new, and be lost.
+    // The report in flight is not in the state yet. Filtering this one against the state would wrongly drop it.
     let third = desk.dial(node(1), false);
     let known = desk.asked.pop().unwrap();
     let Effect::Read { question } = known else { panic!("{known:?}") };
@@ -334,11 +334,11 @@ fn only_what_changed_goes_into_the_log() {
     assert_eq!(observed(&desk.asked), 1 + 50);
     desk.answer(&Answer::Done);
     let healthy = desk.state.instances().filter(|it| it.health == Health::Healthy).count();
-    assert_eq!(healthy, 50, "the later one counts");
+    assert_eq!(healthy, 50, "the later report wins");
 }
 
 #[test]
-fn what_nobody_asks_for_stays_out_of_the_log() {
+fn drops_unneeded_diagnostics() {
     let mut desk = Desk::new();
     desk.put(small(2, "x"));
     let [killed, dead] = desk.state.instances().map(|it| it.id).collect::<Vec<_>>()[..] else { panic!("two") };
@@ -362,7 +362,7 @@ fn what_nobody_asks_for_stays_out_of_the_log() {
 }
 
 #[test]
-fn a_later_session_takes_the_place_of_an_earlier_one_once_it_is_taken_in() {
+fn new_session_replaces_old_once_admitted() {
     let mut desk = Desk::new();
     let first = desk.joined(1);
     let second = desk.dial(node(1), false);
@@ -373,12 +373,12 @@ fn a_later_session_takes_the_place_of_an_earlier_one_once_it_is_taken_in() {
     assert_eq!(desk.sessions.len(), 1);
     desk.apply(Command::Degrade { node: NodeId::new("n1"), reason: Some("x".to_owned()), mute: None, clock: None });
     desk.apply(Command::Lose { node: NodeId::new("n1") });
-    assert!(desk.letters(second).contains(&Letter::End), "who was given up introduces itself again");
+    assert!(desk.letters(second).contains(&Letter::End), "a lost node must register again");
     assert!(desk.sessions.is_empty());
 }
 
 #[test]
-fn an_agent_that_takes_no_orders_is_not_taken_for_healthy() {
+fn degrades_node_that_does_not_ack_assignments() {
     let mut desk = Desk::new();
     let link = desk.joined(1);
     let generation = desk.state.index();
@@ -396,7 +396,7 @@ fn an_agent_that_takes_no_orders_is_not_taken_for_healthy() {
     let NodeStatus::Degraded { reason } = status(&desk) else { panic!("{:?}", status(&desk)) };
     assert!(reason.contains("has not taken its orders for 10 s"), "{reason}");
 
-    // Its own word that all is well does not make it well.
+    // The agent's own healthy report does not clear the condition.
     let link = desk.joined(1);
     desk.say(link, FromAgent::Degraded { reason: None, mute: None });
     desk.answer(&Answer::Done);
@@ -408,7 +408,7 @@ fn an_agent_that_takes_no_orders_is_not_taken_for_healthy() {
 }
 
 #[test]
-fn that_a_machines_clock_is_wrong_is_written_once_and_so_is_that_it_is_right_again() {
+fn records_clock_skew_and_recovery_once() {
     let mut desk = Desk::new();
     desk.apply(Command::Raise { level: cluster::state::level::CLOCKS });
     let link = desk.joined(1);
@@ -429,7 +429,7 @@ fn that_a_machines_clock_is_wrong_is_written_once_and_so_is_that_it_is_right_aga
 }
 
 #[test]
-fn what_orphans_take_is_written_once_all_members_read_it() {
+fn records_orphan_footprints_once_format_allows() {
     let mut desk = Desk::new();
     let link = desk.joined(1);
     let footprint = Some(cluster::Footprint::default());
@@ -446,13 +446,13 @@ fn what_orphans_take_is_written_once_all_members_read_it() {
 }
 
 #[test]
-fn what_an_agent_says_of_its_node_while_there_is_no_room_is_written_when_there_is() {
+fn records_node_condition_after_disk_recovers() {
     let mut desk = Desk::new();
     let link = desk.joined(1);
     let words = |it: &str| FromAgent::Degraded { reason: Some(it.to_owned()), mute: None };
     desk.say(link, words("Docker does not answer"));
     desk.answer(&Answer::NotNow);
-    // Something newer is said before the next attempt is due, and has to wait for longer than that one.
+    // A newer condition arrives before the retry and gets a later retry time.
     desk.clock += 700;
     desk.say(link, words("Docker's disk is full"));
     desk.answer(&Answer::NotNow);
@@ -466,13 +466,13 @@ fn what_an_agent_says_of_its_node_while_there_is_no_room_is_written_when_there_i
 }
 
 #[test]
-fn an_agent_that_keeps_up_owes_nothing_however_much_there_is() {
+fn agent_that_keeps_up_is_not_stalled() {
     let mut desk = Desk::new();
     let link = desk.joined(1);
     for generation in 100..150 {
         desk.sessions.sending(link, generation, false, Timestamp(desk.clock));
         desk.pass(500);
-        // Always one behind.
+        // Always one generation behind.
         desk.say(link, FromAgent::Obeys { generation: generation - 1, time: None });
     }
     assert_eq!(desk.asked, []);
@@ -480,7 +480,7 @@ fn an_agent_that_keeps_up_owes_nothing_however_much_there_is() {
 }
 
 #[test]
-fn what_an_agent_says_of_itself_is_refused_where_it_cannot_be_true() {
+fn rejects_or_truncates_invalid_agent_input() {
     let mut desk = Desk::new();
     let attributes = BTreeMap::from([("rack".to_owned(), "x".repeat(7 << 20))]);
     for node in [
@@ -499,7 +499,7 @@ fn what_an_agent_says_of_itself_is_refused_where_it_cannot_be_true() {
     desk.say(link, FromAgent::Degraded { reason: Some(long), mute: None });
     desk.answer(&Answer::Done);
     let NodeStatus::Degraded { reason } = desk.state.node(&NodeId::new("n1")).unwrap().status.clone() else {
-        panic!("it is degraded")
+        panic!("the node should be degraded")
     };
     assert!(reason.len() < 4_096 && !reason.contains('\x1b'));
     let many = vec![observation(InstanceId::derive(CLUSTER, 1, 1), Health::Healthy); 100_000];
@@ -508,20 +508,20 @@ fn what_an_agent_says_of_itself_is_refused_where_it_cannot_be_true() {
 }
 
 #[test]
-fn whoever_dials_and_says_nothing_makes_room_for_others() {
+fn evicts_connections_that_send_no_hello() {
     let mut desk = Desk::new();
     let open = desk.joined(1);
     for link in 1_000..1_000 + 2 * STRANGERS_MAX as u64 {
         assert!(desk.sessions.open(link, PROTOCOL, false, Timestamp(desk.clock)));
     }
-    assert_eq!(desk.letters(1_000), [Letter::End], "the oldest goes");
+    assert_eq!(desk.letters(1_000), [Letter::End], "the oldest is closed");
     assert_eq!(desk.letters(1_000 + 2 * STRANGERS_MAX as u64 - 1), []);
     desk.pass(HELLO_WITHIN_MS);
-    assert_eq!(desk.letters(1_000 + 2 * STRANGERS_MAX as u64 - 1), [Letter::End], "and in time all of them");
+    assert_eq!(desk.letters(1_000 + 2 * STRANGERS_MAX as u64 - 1), [Letter::End], "the rest time out");
     assert_eq!(desk.letters(open), []);
 }
 
-/// All that is sent now over a connection, as frames.
+/// Returns all messages that are ready to send.
 fn frames(sent: &mut Sent, state: &State) -> Vec<ToAgent> {
     let state = Arc::new(state.clone());
     std::iter::from_fn(|| sent.next(&state, &NodeId::new("n1"))).collect()
@@ -537,7 +537,7 @@ fn assignments(frames: &[ToAgent]) -> Vec<Assignment> {
 }
 
 #[test]
-fn however_much_a_node_has_it_goes_out_in_frames_that_fit() {
+fn splits_large_assignment_set_into_frames() {
     let env: Map<String, Value> = (0..4).map(|n| (format!("V{n}"), json!("x".repeat(60_000)))).collect();
     let mut desk = Desk::new();
     desk.put(app(&json!({
@@ -550,19 +550,19 @@ fn however_much_a_node_has_it_goes_out_in_frames_that_fit() {
     let mut wholes = Vec::new();
     let frames = frames(&mut sent, &desk.state);
     let bytes: Vec<usize> = frames.iter().map(|it| encode(it).unwrap().len()).collect();
-    assert!(bytes.iter().sum::<usize>() > MAX_FRAME_BYTES, "together they are more than a frame: {bytes:?}");
+    assert!(bytes.iter().sum::<usize>() > MAX_FRAME_BYTES, "the total exceeds one frame: {bytes:?}");
     assert!(bytes.iter().all(|it| *it < 2 * PART_BYTES + 4_096), "{bytes:?}");
     for frame in frames {
         let ToAgent::Assign { generation, assignments, forget, destroy, more, .. } = frame else { panic!("{frame:?}") };
         assert_eq!(generation, desk.state.index());
         wholes.extend(parts.take(generation, assignments, forget, destroy, more));
     }
-    let [Input::Assigned { assignments, complete: true, .. }] = &wholes[..] else { panic!("one whole set") };
+    let [Input::Assigned { assignments, complete: true, .. }] = &wholes[..] else { panic!("expected one complete set") };
     assert_eq!(assignments.len(), 80);
 }
 
 #[test]
-fn the_parts_of_a_first_set_are_of_one_moment() {
+fn initial_set_comes_from_one_state() {
     let mut desk = Desk::new();
     desk.put(small(5, "x"));
     let mut sent = Sent::in_parts_of(1);
@@ -576,13 +576,13 @@ fn the_parts_of_a_first_set_are_of_one_moment() {
         .map(|it| if let ToAgent::Assign { generation, .. } = it { *generation } else { 0 })
         .collect();
     assert_eq!(generations, BTreeSet::from([before.index()]));
-    assert_eq!(assignments(&rest).len(), 4, "one assignment fits always");
+    assert_eq!(assignments(&rest).len(), 4, "each part holds at least one assignment");
     sent.note(all());
-    assert_eq!(assignments(&frames(&mut sent, &desk.state)).len(), 2, "what came meanwhile follows");
+    assert_eq!(assignments(&frames(&mut sent, &desk.state)).len(), 2, "later changes follow");
 }
 
 #[test]
-fn another_number_of_instances_is_no_news_for_those_that_run() {
+fn scaling_does_not_resend_running_instances() {
     let mut desk = Desk::new();
     desk.put(small(5, "x"));
     let link = desk.joined(1);
@@ -597,11 +597,11 @@ fn another_number_of_instances_is_no_news_for_those_that_run() {
         assignments(&frames(&mut sent, &desk.state))
     };
     desk.put(small(6, "x"));
-    assert_eq!(news(&mut desk).len(), 1, "the new one");
+    assert_eq!(news(&mut desk).len(), 1, "only the new instance is sent");
     desk.put(small(6, "y"));
     let changed = news(&mut desk);
-    assert_eq!(changed.len(), 6, "another label is");
+    assert_eq!(changed.len(), 6, "a label change resends all instances");
     assert!(changed.iter().all(|it| it.spec.as_ref().is_some_and(|it| it.policy.labels["l"] == "y")));
     desk.say(link, FromAgent::Alive);
-    assert_eq!(desk.letters(link), [Letter::Say(ToAgent::Alive)], "a sign of life is no reason to look at anything");
+    assert_eq!(desk.letters(link), [Letter::Say(ToAgent::Alive)], "a heartbeat triggers no assignment check");
 }

@@ -1,4 +1,4 @@
-//! What may enter the log, and what it does to a state.
+//! Tests of command validation and of the state's encoding.
 
 use super::*;
 use cluster::{
@@ -22,7 +22,7 @@ fn node() -> NodeDescription {
     }
 }
 
-/// Every command in the log's pinned form.
+/// Returns every command in the golden files.
 fn pinned() -> Vec<Command> {
     let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
     let mut files: Vec<_> = std::fs::read_dir(folder).unwrap().map(|it| it.unwrap().path()).collect();
@@ -36,7 +36,7 @@ fn pinned() -> Vec<Command> {
     files.into_iter().map(command).collect()
 }
 
-/// What users ask for, of each kind.
+/// Returns the golden commands that users can submit.
 fn commands() -> Vec<Command> {
     pinned().into_iter().filter(Command::is_a_users).collect()
 }
@@ -46,7 +46,7 @@ fn encoded(principal: &Principal, command: &Command) -> Vec<u8> {
 }
 
 #[test]
-fn only_what_users_ask_is_forwarded() {
+fn forwards_only_user_commands() {
     for command in commands() {
         State::check(&encoded(&user(), &command)).unwrap();
         for principal in [Principal::Leader, Principal::Agent(NodeId::new("n1"))] {
@@ -69,9 +69,9 @@ fn only_what_users_ask_is_forwarded() {
     }
 }
 
-/// Whatever passes is applied by every member for ever: it must not end one.
+/// Every server must be able to apply any accepted command without panicking.
 #[test]
-fn no_bytes_that_are_taken_end_a_member() {
+fn accepted_mutated_commands_never_panic() {
     let mut seed = 0x9E37_79B9_7F4A_7C15_u64;
     let mut below = |n: usize| {
         seed ^= seed << 13;
@@ -116,18 +116,18 @@ fn no_bytes_that_are_taken_end_a_member() {
             restored += u32::from(<State as Machine>::restore(&bytes).is_ok());
         }
     }
-    assert!(taken > 100, "{taken} were taken");
-    assert!(restored > 100, "{restored} were read");
+    assert!(taken > 100, "{taken} were accepted");
+    assert!(restored > 100, "{restored} were decoded");
 }
 
-/// The definition that stands in the pinned log.
+/// Returns the app definition in the golden files.
 fn spec() -> AppSpec {
     let put = |it: Command| if let Command::PutApps { apps, .. } = it { apps.into_iter().next() } else { None };
-    pinned().into_iter().find_map(put).expect("apps are put").0
+    pinned().into_iter().find_map(put).expect("a PutApps command exists").0
 }
 
 #[test]
-fn an_event_weighs_what_it_keeps_alive() {
+fn event_weight_reflects_retained_bytes() {
     let mut state = State::new();
     let mut happened = |index: u64, filling: usize| {
         let mut spec = spec();
@@ -150,7 +150,7 @@ fn an_event_weighs_what_it_keeps_alive() {
 }
 
 #[test]
-fn versions_share_what_they_have_in_common_also_after_a_restart() {
+fn versions_share_data_after_restore() {
     let mut state = State::new();
     let mut apply = |index, command| {
         let stamp = Stamp { time: Timestamp(index), moment: Moment(index) };
@@ -180,7 +180,7 @@ fn versions_share_what_they_have_in_common_also_after_a_restart() {
 }
 
 #[test]
-fn no_step_of_a_plan_is_larger_than_it_counts_as() {
+fn step_size_estimate_is_upper_bound() {
     let long = AppId::parse(&format!("/{0}/{0}/{0}/{1}", "a".repeat(63), "b".repeat(60))).unwrap();
     let node = NodeId::new(&"n".repeat(253));
     let (instance, deployment) = (
@@ -202,7 +202,7 @@ fn no_step_of_a_plan_is_larger_than_it_counts_as() {
     }
 }
 
-/// The same bytes with one field more.
+/// Returns `bytes` with an extra field.
 fn with_field(bytes: &[u8], name: &str, value: u64) -> Vec<u8> {
     let mut map: serde_json::Map<String, serde_json::Value> = rmp_serde::from_slice(bytes).unwrap();
     map.insert(name.to_owned(), value.into());
@@ -210,14 +210,14 @@ fn with_field(bytes: &[u8], name: &str, value: u64) -> Vec<u8> {
 }
 
 #[test]
-fn what_a_newer_program_wrote_ends_a_member_and_is_not_passed_over() {
+fn rejects_data_from_newer_version() {
     let stamp = Stamp { time: Timestamp(1), moment: Moment(1) };
     let told = |outcome: Result<Outcome<State>, Unreadable>| outcome.map(drop).unwrap_err().to_string();
     let command = encoded(&user(), &Command::Cancel { deployment: DeploymentId::derive(ClusterId(1), 1, 0) });
     let later = with_field(&command, "later", 7);
     let unknown = told(Machine::apply(&mut State::new(), 1, stamp, &later));
     assert!(unknown.contains("newer version") && unknown.contains("'later'"), "{unknown}");
-    assert!(State::check(&later).is_err(), "none is taken in either");
+    assert!(State::check(&later).is_err(), "it is not accepted for forwarding either");
 
     let rise = encoded(&Principal::Leader, &Command::Raise { level: LEVEL + 1 });
     let unknown = told(Machine::apply(&mut State::new(), 1, stamp, &rise));
@@ -229,7 +229,7 @@ fn what_a_newer_program_wrote_ends_a_member_and_is_not_passed_over() {
 }
 
 #[test]
-fn a_snapshot_has_who_is_known() {
+fn snapshot_includes_tokens() {
     let mut state = State::new();
     let stamp = Stamp { time: Timestamp(1), moment: Moment(1) };
     let terms = cluster::TokenTerms {
@@ -247,7 +247,7 @@ fn a_snapshot_has_who_is_known() {
 }
 
 #[test]
-fn a_state_without_anything_new_is_written_as_earlier_programs_know_it() {
+fn default_state_omits_newer_fields() {
     let saved = State::save(&State::new().view());
     let map: serde_json::Map<String, serde_json::Value> = rmp_serde::from_slice(&saved).unwrap();
     for field in ["level", "readers", "tokens"] {

@@ -1,4 +1,4 @@
-//! Members that come and go: whole ones in one process, with logs on disk and real sockets.
+//! In-process tests of membership changes, with on-disk logs and real sockets.
 
 use super::*;
 use crate::peers::tests::identity;
@@ -9,7 +9,7 @@ use identity::Role;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-/// No step of these tests takes longer.
+/// Timeout for each test step.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 struct Running {
@@ -21,7 +21,7 @@ struct Running {
 }
 
 impl Running {
-    /// Starts a member: one that founds a cluster alone, or joins those that it is told of.
+    /// Starts a server that bootstraps a cluster alone, or joins the servers in `joined`.
     async fn start(id: u64, joined: Option<BTreeMap<u64, String>>, dir: tempfile::TempDir) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let link = listener.local_addr().unwrap().to_string();
@@ -51,30 +51,30 @@ impl Running {
         BTreeMap::from([(self.control.inner.id, self.link.clone())])
     }
 
-    /// Waits until these vote, as this member sees it.
+    /// Waits until this server sees these voters.
     async fn voters(&self, expect: &[u64]) {
         self.group(expect, &[]).await;
     }
 
-    /// Waits until these vote, and these of them are not heard of.
+    /// Waits until this server sees these voters and unresponsive members.
     async fn group(&self, voters: &[u64], silent: &[u64]) {
         let mut watch = self.control.inner.replica.watch();
         let is_so = watch.wait_for(|it| it.group.voters == voters && it.group.silent == silent);
         let is_so = tokio::time::timeout(PATIENCE, is_so).await.is_ok();
         let group = self.control.inner.replica.watch().borrow().group.clone();
-        assert!(is_so, "{voters:?} vote, {silent:?} are silent: {group:?}");
+        assert!(is_so, "expected voters {voters:?} with {silent:?} unresponsive: {group:?}");
     }
 
     async fn remove(&self, member: u64) -> Result<Applied, SubmitError> {
         self.control.submit(Principal::at("test".to_owned()), Command::RemoveMember { member }).await
     }
 
-    /// Why it ended by itself.
+    /// Waits for a fatal error and returns it.
     async fn reason(self) -> String {
-        tokio::time::timeout(PATIENCE, self.ended).await.expect("it ends").unwrap().to_string()
+        tokio::time::timeout(PATIENCE, self.ended).await.expect("the server exits").unwrap().to_string()
     }
 
-    /// Ends it and returns its directory.
+    /// Stops the server and returns its directory.
     async fn stop(self) -> tempfile::TempDir {
         self.shutdown.cancel();
         let Self { control, dir, .. } = self;
@@ -92,13 +92,13 @@ fn new() -> tempfile::TempDir {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_cluster_grows_from_one_member_and_who_goes_is_told() {
+async fn grows_from_one_server_and_notifies_removed_ones() {
     let one = Running::start(1, None, new()).await;
     one.voters(&[1]).await;
     assert_eq!(
         [one.control.admit(Invited::Member(None)).await, one.control.admit(Invited::Member(None)).await],
         [Ok(2), Ok(3)],
-        "each number once"
+        "each ID is assigned once"
     );
     let two = Running::start(2, Some(one.told()), new()).await;
     let three = Running::start(3, Some(one.told()), new()).await;
@@ -107,7 +107,7 @@ async fn a_cluster_grows_from_one_member_and_who_goes_is_told() {
         assert_eq!(member.control.members().keys().collect::<Vec<_>>(), [&1, &2, &3]);
     }
 
-    // Who has lost its disk is not the one that it was.
+    // A server that lost its disk cannot rejoin with the same ID.
     drop(two.stop().await);
     one.group(&[1, 2, 3], &[2]).await;
     let refused = one.remove(3).await.unwrap_err();
@@ -127,7 +127,7 @@ async fn a_cluster_grows_from_one_member_and_who_goes_is_told() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_member_goes_on_alone_when_most_are_gone_and_the_others_are_refused() {
+async fn recovers_from_quorum_loss_and_rejects_old_servers() {
     let one = Running::start(1, None, new()).await;
     let two = Running::start(2, Some(one.told()), new()).await;
     let three = Running::start(3, Some(one.told()), new()).await;
@@ -144,7 +144,7 @@ async fn one_member_goes_on_alone_when_most_are_gone_and_the_others_are_refused(
     remains.go_on_alone().unwrap();
     let three = Running::start(3, Some(told.clone()), left).await;
     three.voters(&[3]).await;
-    let view = three.control.view(Freshness::Linearizable).await.expect("it leads");
+    let view = three.control.view(Freshness::Linearizable).await.expect("it is the leader");
     assert_eq!((view.cluster(), view.members().keys().collect::<Vec<_>>()), (cluster, vec![&3]));
 
     told.insert(3, three.link.clone());
@@ -155,7 +155,7 @@ async fn one_member_goes_on_alone_when_most_are_gone_and_the_others_are_refused(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_cluster_begins_again_from_a_snapshot_with_a_member_that_nobody_knew() {
+async fn restores_from_snapshot_with_new_server_id() {
     let one = Running::start(1, None, new()).await;
     let two = Running::start(2, Some(one.told()), new()).await;
     one.voters(&[1, 2]).await;
@@ -173,15 +173,15 @@ async fn a_cluster_begins_again_from_a_snapshot_with_a_member_that_nobody_knew()
     assert_eq!(restore(dir.path(), "test", saved.clone(), SystemTime::now()).unwrap(), 3);
     let three = Running::start(3, None, dir).await;
     three.voters(&[3]).await;
-    let view = three.control.view(Freshness::Linearizable).await.expect("it leads");
+    let view = three.control.view(Freshness::Linearizable).await.expect("it is the leader");
     assert_eq!((view.cluster(), view.members().keys().collect::<Vec<_>>()), (cluster, vec![&3]));
     assert!(view.index() > saved.index() + 1_000_000_000 && view.gaps().len() == 1);
     drop(view);
-    // It starts again from its own log.
+    // It restarts from its own log.
     let three = Running::start(3, None, three.stop().await).await;
     three.voters(&[3]).await;
 
-    // Who was left is refused, and others join.
+    // An old server is rejected, and new ones can join.
     told.insert(3, three.link.clone());
     let reason = Running::start(2, Some(told), other).await.reason().await;
     assert!(reason.starts_with("member 2 was removed"), "{reason}");
@@ -191,7 +191,7 @@ async fn a_cluster_begins_again_from_a_snapshot_with_a_member_that_nobody_knew()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_with_another_state_than_the_others_does_not_go_on() {
+async fn diverged_server_exits() {
     let first = Running::start(1, None, tempfile::tempdir().unwrap()).await;
     first.voters(&[1]).await;
     let second = Running::start(2, Some(first.told()), tempfile::tempdir().unwrap()).await;
@@ -202,11 +202,11 @@ async fn a_member_with_another_state_than_the_others_does_not_go_on() {
     compare().await.unwrap();
     let mut watch = first.control.replica().watch();
     let all_said = |it: &replica::Seen<Arc<State>>| it.view.comparison().sums.len() == 3;
-    let seen = tokio::time::timeout(PATIENCE, watch.wait_for(all_said)).await.expect("all say it").unwrap().clone();
+    let seen = tokio::time::timeout(PATIENCE, watch.wait_for(all_said)).await.expect("all servers report a checksum").unwrap().clone();
     let sums: std::collections::BTreeSet<_> = seen.view.comparison().sums.values().copied().collect();
-    assert_eq!(sums.len(), 1, "they have the same state: {:?}", seen.view.comparison());
+    assert_eq!(sums.len(), 1, "the checksums match: {:?}", seen.view.comparison());
 
-    // As if a bit of its memory had turned. It may be faster and tell the truth; then it is asked again.
+    // Simulate a bit flip with a forged checksum. The server may report its real one first, so retry.
     loop {
         let index = compare().await.unwrap().index;
         let lie = Command::Compared { member: 3, index, sum: cluster::Sum(0, 0) };
@@ -214,7 +214,7 @@ async fn a_member_with_another_state_than_the_others_does_not_go_on() {
             break;
         }
     }
-    let error = tokio::time::timeout(PATIENCE, &mut third.ended).await.expect("it ends").unwrap();
+    let error = tokio::time::timeout(PATIENCE, &mut third.ended).await.expect("the server exits").unwrap();
     assert!(matches!(error, replica::Error::Strayed { member: 3, .. }), "{error}");
-    assert!(second.control.view(Freshness::Linearizable).await.is_ok(), "the others go on");
+    assert!(second.control.view(Freshness::Linearizable).await.is_ok(), "the other servers continue");
 }

@@ -1,22 +1,22 @@
-//! A member that is far behind catches up, while others go on writing.
+//! Tests that a lagging member catches up while writes continue.
 
 use super::*;
 
 const COMMAND: usize = 256 << 10;
 
-/// Lets three members write as fast as they can while the third is away, then be back; counts what it is sent.
+/// Three members under continuous writes. The third can be disconnected, and traffic to it is counted.
 struct Transfer {
     members: BTreeMap<u64, Member<Weight>>,
     network: VecDeque<Message>,
     now: Now,
     next: u64,
-    /// Bytes and messages that went to the third.
+    /// Bytes and messages sent to the third member.
     sent: (usize, usize),
     longest: usize,
     away: bool,
 }
 
-/// Counts commands and forgets them.
+/// A state machine that only counts commands.
 #[derive(Clone, Debug, Default)]
 struct Weight {
     n: u64,
@@ -55,7 +55,7 @@ impl Transfer {
         let member = |id| {
             let config = Config {
                 election_ticks: (10 + id as usize, 11 + id as usize),
-                // The log has it all.
+                // Disable snapshots so that the member catches up from the log.
                 snapshot_entries: 1 << 20,
                 snapshot_bytes: 1 << 40,
                 ..Config::new(id, vec![1, 2, 3])
@@ -77,10 +77,10 @@ impl Transfer {
             }
             self.round();
         }
-        panic!("it does not come to that: {:?} sent, {} on their way", self.sent, self.network.len());
+        panic!("the condition never held: {:?} sent, {} in flight", self.sent, self.network.len());
     }
 
-    /// Everything that is on its way arrives, then a tick passes.
+    /// Delivers all messages in flight, then ticks.
     fn round(&mut self) {
         for message in std::mem::take(&mut self.network) {
             let to = message.to;
@@ -111,7 +111,7 @@ impl Transfer {
             if message.to == 3 {
                 self.sent = (self.sent.0 + bytes, self.sent.1 + 1);
             }
-            // What the wire does not take does not arrive.
+            // The transport drops oversized messages.
             if bytes <= 16 << 20 {
                 self.network.push_back(message);
             }
@@ -131,7 +131,7 @@ impl Transfer {
 }
 
 #[test]
-fn a_member_far_behind_catches_up_under_writes_for_little_more_than_what_it_lacks() {
+fn lagging_member_catches_up_with_little_overhead() {
     let mut world = Transfer::new();
     world.away = true;
     for _ in 0..200 {
@@ -139,7 +139,7 @@ fn a_member_far_behind_catches_up_under_writes_for_little_more_than_what_it_lack
         world.round();
     }
     let lacks = (world.members[&1].applied().index - world.members[&3].applied().index) as usize * COMMAND;
-    assert!(lacks > 3 * (16 << 20), "more than some frames: {lacks}");
+    assert!(lacks > 3 * (16 << 20), "the backlog spans several frames: {lacks}");
     world.away = false;
     world.sent = (0, 0);
     let (mut written, mut rounds) = (0, 0);
@@ -147,11 +147,11 @@ fn a_member_far_behind_catches_up_under_writes_for_little_more_than_what_it_lack
         world.write();
         world.round();
         (written, rounds) = (written + COMMAND, rounds + 1);
-        assert!(rounds < 100, "it does not catch up: {:?} sent", world.sent);
+        assert!(rounds < 100, "the member did not catch up: {:?} sent", world.sent);
     }
     let bare = lacks + written;
     let (bytes, n) = world.sent;
-    println!("lacks {lacks}, written meanwhile {written}, sent {bytes} in {n} messages and {rounds} rounds");
+    println!("backlog {lacks}, written meanwhile {written}, sent {bytes} in {n} messages and {rounds} rounds");
     assert!(bytes <= bare + bare / 2, "sent {bytes} for {bare}");
     assert!(world.longest <= (1 << 20) + COMMAND, "one message had {} bytes", world.longest);
 }

@@ -1,9 +1,9 @@
-//! Members among others that say what cannot be true: nobody stops, and nobody is cut off.
+//! Tests that invalid peer messages neither crash nor isolate a member.
 
 use super::*;
 use raft::eraftpb::{ConfState, Snapshot};
 
-/// Numbers at which something may turn over.
+/// Returns a number that is often near an overflow boundary.
 fn number(rng: &mut Rng) -> u64 {
     let near = rng.below(4);
     match rng.below(8) {
@@ -43,7 +43,7 @@ fn bytes(rng: &mut Rng) -> Vec<u8> {
     (0..length).map(|_| rng.below(5) as u8).collect()
 }
 
-/// Anything that can be written down as a message.
+/// Returns an arbitrary message.
 fn anything(rng: &mut Rng, from: u64, to: u64) -> Message {
     let mut message = Message::default();
     message.set_msg_type(KINDS[rng.below(KINDS.len() as u64) as usize]);
@@ -82,7 +82,7 @@ fn anything(rng: &mut Rng, from: u64, to: u64) -> Message {
     message
 }
 
-/// Makes a true message one that cannot be.
+/// Corrupts a valid message.
 fn twisted(mut message: Message, rng: &mut Rng) -> Message {
     let far = [u64::MAX, u64::MAX - 1, 1 << 63, (1 << 62) + 1][rng.below(4) as usize];
     let kind = message.get_msg_type();
@@ -112,7 +112,7 @@ fn twisted(mut message: Message, rng: &mut Rng) -> Message {
 }
 
 #[test]
-fn three_members_stay_alive_whatever_impossible_things_are_said() {
+fn cluster_survives_invalid_messages() {
     for seed in 1..=12 {
         let mut world = World::new(seed);
         let mut n_refused = 0;
@@ -129,17 +129,17 @@ fn three_members_stay_alive_whatever_impossible_things_are_said() {
             }
             world.check();
         }
-        assert!(n_refused > 100, "{n_refused} messages refused, seed {seed}");
+        assert!(n_refused > 100, "{n_refused} messages rejected, seed {seed}");
         let before = world.acknowledged.len();
         world.settle();
         world.check();
-        assert!(world.acknowledged.len() > before + 100, "work goes on, seed {seed}");
+        assert!(world.acknowledged.len() > before + 100, "progress continues, seed {seed}");
     }
 }
 
-/// Lies that could be true may make members disagree, as only certificates prevent; but they must not end a process.
+/// Plausible forgeries can make members diverge, which only certificates prevent. They must still not cause a panic.
 #[test]
-fn no_message_ends_a_process() {
+fn no_message_causes_panic() {
     for seed in 1..=400 {
         let mut world = World::new(seed);
         (0..300 + 5 * seed).for_each(|_| world.step(false));

@@ -1,10 +1,10 @@
-//! Who an agent is: renamed nodes, and directories that were copied.
+//! Agent identity: renamed nodes and copied data directories.
 
 use super::*;
 use model::catalog::{Gone, Writer};
 
 impl Desk {
-    /// An agent's process with a life of its own.
+    /// Connects as the agent process identified by `life`.
     fn dial_as(&mut self, node: NodeDescription, life: u64, taken_in: bool) -> LinkId {
         self.next_link += 1;
         assert!(self.sessions.open(self.next_link, PROTOCOL, false, Timestamp(self.clock)));
@@ -23,11 +23,11 @@ impl Desk {
 }
 
 #[test]
-fn a_renamed_node_is_heard_before_its_name_is_in_the_log() {
+fn renamed_node_heartbeats_count_before_registration() {
     let mut desk = Desk::new();
     let renamed = NodeDescription { id: NodeId::new("other"), ..node(1) };
     let link = desk.dial(renamed, false);
-    assert_eq!(desk.heard(), ["n1"], "as it is known still");
+    assert_eq!(desk.heard(), ["n1"], "counted under the old name");
     desk.answer(&Answer::NotNow);
     desk.say(link, FromAgent::Alive);
     assert_eq!(desk.heard(), ["n1"]);
@@ -38,13 +38,13 @@ fn a_renamed_node_is_heard_before_its_name_is_in_the_log() {
 }
 
 #[test]
-fn a_copy_does_not_slip_in_at_a_new_leader_because_both_were_refused_until_the_node_was_lost() {
+fn detects_copied_identity_after_leader_change() {
     let mut desk = Desk::new();
     let original = desk.dial_as(node(1), 10, true);
     desk.answer(&Answer::Done);
     assert!(matches!(desk.letters(original)[0], Letter::Say(ToAgent::Welcome { .. })));
     let copy = desk.dial_as(node(1), 11, false);
-    assert_eq!(desk.letters(copy), elsewhere(None), "the original may have ended without a word");
+    assert_eq!(desk.letters(copy), elsewhere(None), "the original may have exited without disconnecting");
     desk.pass(1_000);
     desk.say(original, FromAgent::Alive);
     desk.letters(original);
@@ -56,16 +56,16 @@ fn a_copy_does_not_slip_in_at_a_new_leader_because_both_were_refused_until_the_n
     desk.sessions.take_office(Timestamp(desk.clock));
 
     let copy = desk.dial_as(node(1), 11, false);
-    assert_eq!(desk.letters(copy), elsewhere(None), "the original may be looking for this leader");
+    assert_eq!(desk.letters(copy), elsewhere(None), "the original may be looking for the new leader");
     desk.pass(100);
     let original = desk.dial_as(node(1), 10, true);
-    assert_eq!(desk.letters(original), elsewhere(None), "the copy was heard of, and may be over");
+    assert_eq!(desk.letters(original), elsewhere(None), "the copy was seen but may have exited");
     desk.pass(1_000);
     for life in [11, 10] {
         let link = desk.dial_as(node(1), life, life == 10);
         desk.is_refused(link);
     }
-    // The copy is stopped.
+    // Stop the copy.
     for _ in 0..4 {
         desk.pass(5_000);
         let link = desk.dial_as(node(1), 10, true);
@@ -75,11 +75,11 @@ fn a_copy_does_not_slip_in_at_a_new_leader_because_both_were_refused_until_the_n
         }
         desk.sessions.closed(link, Timestamp(desk.clock));
     }
-    panic!("the one that is left is not taken in");
+    panic!("the remaining agent was not admitted");
 }
 
 #[test]
-fn an_agent_that_is_started_anew_again_and_again_is_no_copy_and_its_node_is_heard() {
+fn restarting_agent_is_not_treated_as_copy() {
     let mut desk = Desk::new();
     let link = desk.dial_as(node(1), 10, true);
     desk.answer(&Answer::Done);
@@ -89,7 +89,7 @@ fn an_agent_that_is_started_anew_again_and_again_is_no_copy_and_its_node_is_hear
     for life in 11..15 {
         desk.pass(500);
         let link = desk.dial_as(node(1), life, false);
-        assert_eq!(desk.letters(link), elsewhere(None), "life {life}");
+        assert_eq!(desk.letters(link), elsewhere(None), "process {life}");
         assert_eq!(desk.heard(), ["n1"]);
         desk.sessions.closed(link, Timestamp(desk.clock));
     }
@@ -100,7 +100,7 @@ fn an_agent_that_is_started_anew_again_and_again_is_no_copy_and_its_node_is_hear
 }
 
 #[test]
-fn who_writes_to_a_shared_consul_is_told_whose_entries_nobody_looks_after() {
+fn reports_consul_writers_that_left_the_cluster() {
     let mut desk = Desk::new();
     let link = desk.joined(1);
     let named = |it: &str| Writer::Named(NodeId::new(it));
@@ -111,5 +111,5 @@ fn who_writes_to_a_shared_consul_is_told_whose_entries_nobody_looks_after() {
     assert_eq!(desk.letters(link), [Letter::Say(ToAgent::Gone { gone })]);
     let many = (0..=model::catalog::MAX_WRITERS as u64).map(Writer::Agent).collect();
     desk.say(link, FromAgent::Writers { writers: many });
-    assert_eq!(desk.letters(link), [Letter::End], "no agent tells of so many");
+    assert_eq!(desk.letters(link), [Letter::End], "the list exceeds the limit");
 }

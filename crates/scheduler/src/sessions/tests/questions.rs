@@ -1,12 +1,12 @@
-//! Questions whose answers come over connections of their own.
+//! Queries that agents respond to over separate connections.
 
 use super::*;
 
 #[test]
-fn a_question_is_told_once_to_an_agent_that_answers_and_to_nobody_else() {
+fn sends_query_once_to_connected_agent() {
     let mut desk = Desk::new();
     let node = NodeId::new("n1");
-    assert!(!desk.sessions.open_stream(&node, 7), "nobody is there to be asked");
+    assert!(!desk.sessions.open_stream(&node, 7), "no agent is connected");
     let link = desk.joined(1);
     desk.letters(link);
     assert_eq!(desk.sessions.answering().collect::<Vec<_>>(), [&node]);
@@ -16,22 +16,22 @@ fn a_question_is_told_once_to_an_agent_that_answers_and_to_nobody_else() {
     assert_eq!(
         letters,
         [Letter::Say(ToAgent::Alive), Letter::Say(ToAgent::Open { ticket: 7 })],
-        "a sign of life first"
+        "the heartbeat response comes first"
     );
-    assert_eq!(desk.letters(link), [], "and once");
+    assert_eq!(desk.letters(link), [], "the query is sent only once");
 
-    // An agent that reads nothing is not asked without end.
+    // The backlog for an agent that does not read is bounded.
     let taken = (0..1_000).filter(|it| desk.sessions.open_stream(&node, *it)).count();
     assert_eq!(taken, TICKETS_MAX);
     let told = desk.letters(link);
-    assert_eq!(told.first(), Some(&Letter::Say(ToAgent::Open { ticket: 0 })), "who asked first is answered first");
+    assert_eq!(told.first(), Some(&Letter::Say(ToAgent::Open { ticket: 0 })), "queries are sent in order");
     desk.sessions.closed(link, Timestamp(desk.clock));
     assert!(!desk.sessions.open_stream(&node, 8));
     assert_eq!(desk.sessions.answering().count(), 0);
 }
 
 #[test]
-fn an_agent_of_an_earlier_version_is_asked_nothing() {
+fn does_not_query_older_agent() {
     let mut desk = Desk::new();
     desk.next_link += 1;
     let link = desk.next_link;
@@ -47,7 +47,7 @@ fn an_agent_of_an_earlier_version_is_asked_nothing() {
     };
     desk.say(link, hello);
     desk.answer(&Answer::Done);
-    assert!(!desk.letters(link).is_empty(), "it is taken in");
+    assert!(!desk.letters(link).is_empty(), "the agent is admitted");
     assert!(!desk.sessions.open_stream(&NodeId::new("n1"), 7));
     assert_eq!(desk.sessions.answering().count(), 0);
 }

@@ -1,8 +1,8 @@
-//! Time that goes by where nothing happens.
+//! Session behavior over time in an idle cluster.
 
 use super::*;
 
-/// As many agents as of a large cluster, taken in, with an instance here and there.
+/// Returns a server with `n` admitted agents.
 fn many(n: u32) -> (Desk, Vec<LinkId>) {
     let mut desk = Desk::new();
     for it in 2..=n {
@@ -13,7 +13,7 @@ fn many(n: u32) -> (Desk, Vec<LinkId>) {
 }
 
 #[test]
-fn at_rest_an_agent_is_looked_at_once_per_patience_however_often_it_is_heard() {
+fn checks_idle_agent_once_per_timeout() {
     let (mut desk, links) = many(200);
     desk.pass(0);
     let before = desk.sessions.n_looked;
@@ -26,21 +26,21 @@ fn at_rest_an_agent_is_looked_at_once_per_patience_however_often_it_is_heard() {
         desk.pass(100);
     }
     let looked = desk.sessions.n_looked - before;
-    assert!((400..=800).contains(&looked), "30 s are three patiences of 200 agents: {looked}");
+    assert!((400..=800).contains(&looked), "30 s is three timeouts for each of 200 agents: {looked}");
     for link in &links {
-        assert!(!desk.letters(*link).contains(&Letter::End), "and none of them is hung up on");
+        assert!(!desk.letters(*link).contains(&Letter::End), "no agent is disconnected");
     }
 }
 
 #[test]
-fn who_falls_silent_is_hung_up_on_to_the_tick_and_nobody_else() {
+fn disconnects_only_unresponsive_agent_at_timeout() {
     let (mut desk, links) = many(3);
     for _ in 0..99 {
         desk.pass(100);
         desk.say(links[0], FromAgent::Alive);
         desk.say(links[1], FromAgent::Alive);
     }
-    assert!(!desk.letters(links[2]).contains(&Letter::End), "there is time left");
+    assert!(!desk.letters(links[2]).contains(&Letter::End), "the timeout has not expired yet");
     desk.pass(100);
     assert_eq!(desk.letters(links[2]), [Letter::End]);
     for link in &links[..2] {
@@ -49,15 +49,15 @@ fn who_falls_silent_is_hung_up_on_to_the_tick_and_nobody_else() {
 }
 
 #[test]
-fn who_was_replaced_while_its_node_was_lost_serves_until_others_do() {
+fn replaced_instance_runs_until_replacement_is_healthy() {
     let mut desk = Desk::new();
     desk.apply(Command::Register { node: node(2) });
     desk.put(small(2, "a"));
     let running =
         Seen::Running { ip: None, health: Health::Unknown, checks: Vec::new(), readiness: Readiness::default() };
     let see = |desk: &mut Desk, instance: InstanceId| {
-        let node = desk.state.instance(instance).expect("it is there").node.clone();
-        let judged_by = desk.state.assignment(desk.state.instance(instance).expect("it is there")).policy;
+        let node = desk.state.instance(instance).expect("the instance exists").node.clone();
+        let judged_by = desk.state.assignment(desk.state.instance(instance).expect("the instance exists")).policy;
         let observations =
             vec![Observation { instance, judged_by, trial: None, seen: running.clone(), evidence: None }];
         desk.apply(Command::Report { node, observations, destroyed: Vec::new() });
@@ -66,7 +66,7 @@ fn who_was_replaced_while_its_node_was_lost_serves_until_others_do() {
     for it in &all {
         see(&mut desk, *it);
     }
-    // Its deployment is over when they have lived for a while.
+    // The deployment finishes once the instances have run for a while.
     desk.clock += 60_000;
     let execute = |desk: &mut Desk| {
         let steps = plan(&desk.state, &mut desk.agenda, Moment(desk.clock + desk.state.index())).steps;
@@ -74,10 +74,10 @@ fn who_was_replaced_while_its_node_was_lost_serves_until_others_do() {
     };
     execute(&mut desk);
     assert_eq!(desk.state.active_deployments().count(), 0);
-    let lost = desk.state.instances().find(|it| it.node == NodeId::new("n1")).expect("they are spread").id;
+    let lost = desk.state.instances().find(|it| it.node == NodeId::new("n1")).expect("instances are spread across nodes").id;
     desk.apply(Command::Lose { node: NodeId::new("n1") });
     execute(&mut desk);
-    let successor = desk.state.instances().map(|it| it.id).find(|it| !all.contains(it)).expect("it is replaced");
+    let successor = desk.state.instances().map(|it| it.id).find(|it| !all.contains(it)).expect("the instance is replaced");
 
     desk.apply(Command::Register { node: node(1) });
     let link = desk.joined(1);
@@ -91,7 +91,7 @@ fn who_was_replaced_while_its_node_was_lost_serves_until_others_do() {
         let told = assignments(&frames(&mut sent, &desk.state));
         told.iter().filter(|it| it.instance == lost).map(|it| it.stop).collect()
     };
-    assert_eq!(stops(&mut desk), [false], "its successor does not serve yet");
+    assert_eq!(stops(&mut desk), [false], "its replacement is not healthy yet");
     see(&mut desk, successor);
     desk.say(link, FromAgent::Alive);
     assert_eq!(stops(&mut desk), [true]);
