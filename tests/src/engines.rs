@@ -45,15 +45,9 @@ pub const BEHAVIOURS: [(&str, &str); 48] = [
         "create a web 1/tcp; create b web 1/tcp; start a; start b = port taken; b is created",
     ),
     ("a container that never started holds no port", "create a web 1/tcp; create b web 1/tcp; start b; b is running"),
-    (
-        "stop frees the port",
-        "create a web 1/tcp; start a; stop a; create b web 1/tcp; start b; b is running",
-    ),
+    ("stop frees the port", "create a web 1/tcp; start a; stop a; create b web 1/tcp; start b; b is running"),
     ("exit frees the port", "create a job 1/tcp; start a; wait a; create b web 1/tcp; start b; b is running"),
-    (
-        "kill frees the port",
-        "create a web 1/tcp; start a; kill a; create b web 1/tcp; start b; b is running",
-    ),
+    ("kill frees the port", "create a web 1/tcp; start a; kill a; create b web 1/tcp; start b; b is running"),
     (
         "start succeeds once the port is free",
         "create a web 1/tcp; create b web 1/tcp; start a; start b = port taken; stop a; start b; b is running",
@@ -63,10 +57,7 @@ pub const BEHAVIOURS: [(&str, &str); 48] = [
         "create a web 1/tcp; start a; stop a; create b web 1/tcp; start b; start a = port taken; a is ended 143",
     ),
     ("TCP and UDP ports are independent", "create a web 1/tcp; create b web 1/udp; start a; start b; b is running"),
-    (
-        "a UDP port is exclusive",
-        "create a web 1/udp; create b web 1/udp; start a; start b = port taken",
-    ),
+    ("a UDP port is exclusive", "create a web 1/udp; create b web 1/udp; start a; start b = port taken"),
     (
         "a port bound for both protocols conflicts with each",
         "create a web 1/udp,tcp; create b web 1/udp; start a; start b = port taken",
@@ -91,16 +82,10 @@ pub const BEHAVIOURS: [(&str, &str); 48] = [
     ("a failure reports its exit code", "create a crash; start a; wait a; a is ended 1"),
     ("success reports exit code 0", "create a job; start a; wait a; a is ended 0"),
     ("a killed container reports the signal's exit code", "create a web; start a; kill a; a is ended 137"),
-    (
-        "an OOM kill is reported",
-        "create a greedy; start a; wait a; a is ended 137, out of memory",
-    ),
+    ("an OOM kill is reported", "create a greedy; start a; wait a; a is ended 137, out of memory"),
     ("restart clears the exit status", "create a slow; start a; kill a; start a; a is running"),
     ("each exit reports its own code", "create a web; start a; kill a; start a; stop a; a is ended 143"),
-    (
-        "containers exit independently",
-        "create a web; create b job; start a; start b; wait b; remove b; a is running",
-    ),
+    ("containers exit independently", "create a web; create b job; start a; start b; wait b; remove b; a is running"),
 ];
 
 /// A Docker daemon that scenarios run against.

@@ -467,7 +467,11 @@ mod planted {
         tests.extend(BTreeMap::from([("only for tests".to_owned(), BTreeSet::new())]));
         assert_eq!(built_twice(&built(&["std"]), &tests), NOTHING);
         assert_eq!(built_twice(&built(&["std"]), &built(&["std,rng"])).len(), 1);
-        assert_eq!(built_twice(&built(&["std"]), &built(&["std", "std,rng"])).len(), 1, "one of several builds differs");
+        assert_eq!(
+            built_twice(&built(&["std"]), &built(&["std", "std,rng"])).len(),
+            1,
+            "one of several builds differs"
+        );
         assert_eq!(built_twice(&built(&["std"]), &BTreeMap::new()).len(), 1);
     }
 

@@ -322,7 +322,10 @@ mod tests {
                 let (calls, _) = find(&mut dialer, &["a", "b", "c"], leader);
                 assert_eq!(dialer.ended(calls.last().expect("a successful attempt"), Ended::Silent, 0), 0);
                 let (calls, took_ms) = find(&mut dialer, &[other], leader);
-                assert!(took_ms <= dialer.pace().connect_ms + AGAIN_MS, "{took_ms} ms spent on an unavailable server: {calls:?}");
+                assert!(
+                    took_ms <= dialer.pace().connect_ms + AGAIN_MS,
+                    "{took_ms} ms spent on an unavailable server: {calls:?}"
+                );
                 let last = calls.last().expect("a successful attempt");
                 assert_eq!(last.instead_of.as_deref(), Some(*leader), "{calls:?}");
                 // The leader is reachable again.
@@ -493,7 +496,10 @@ mod tests {
         assert_eq!(dialer.ended(&first, Ended::Elsewhere(Some("x".to_owned())), 0), 0);
         let named = dialer.call();
         assert_eq!(named.server, "x");
-        assert!(dialer.ended(&named, Ended::Elsewhere(Some(first.server.clone())), 0) > 0, "two servers redirect to each other");
+        assert!(
+            dialer.ended(&named, Ended::Elsewhere(Some(first.server.clone())), 0) > 0,
+            "two servers redirect to each other"
+        );
         assert_ne!(dialer.call().server, "x");
     }
 

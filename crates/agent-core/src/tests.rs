@@ -198,7 +198,11 @@ fn shorter_grace_period_speeds_up_pending_stop() {
     let patient = Assignment { kill_grace_ms: 600_000, ..stop(1) };
     assert_eq!(desk.assign(vec![patient.clone()]), [Output::Stop { instance: instance(1), grace_ms: 600_000 }]);
     desk.pass(4_000);
-    assert_eq!(desk.assign(vec![Assignment { kill_grace_ms: 900_000, ..stop(1) }]), [], "the grace period is never extended");
+    assert_eq!(
+        desk.assign(vec![Assignment { kill_grace_ms: 900_000, ..stop(1) }]),
+        [],
+        "the grace period is never extended"
+    );
     assert_eq!(desk.assign(vec![Assignment { kill_grace_ms: 10_000, ..stop(1) }]), []);
     assert!(desk.agent.wake_at() <= Some(desk.now.plus_ms(6_000)));
     assert_eq!(desk.pass(5_999), []);
@@ -211,7 +215,11 @@ fn shorter_grace_period_speeds_up_pending_stop() {
     desk.acknowledge();
     desk.assign(vec![patient]);
     desk.pass(30_000);
-    assert_eq!(desk.assign(vec![stop(1)]), [Output::Kill { instance: instance(1) }], "the new grace period has already passed");
+    assert_eq!(
+        desk.assign(vec![stop(1)]),
+        [Output::Kill { instance: instance(1) }],
+        "the new grace period has already passed"
+    );
 }
 
 #[test]

@@ -253,7 +253,10 @@ impl Args {
         }
         for path in &self.volumes_allowed {
             if !path.is_absolute() || path == Path::new("/") {
-                return Err(bad("volumes_allowed", format!("'{}' must be an absolute path other than /", path.display())));
+                return Err(bad(
+                    "volumes_allowed",
+                    format!("'{}' must be an absolute path other than /", path.display()),
+                ));
             }
         }
         let grants = self.parameters_allowed.map_or_else(Grants::default, |it| Grants(it.into_iter().collect()));

@@ -195,12 +195,18 @@ async fn reports_published_only_after_catalog_sync() {
     assert_eq!(desk.answers.recv().await.unwrap(), Input::Published { revision: 1 }, "the registration is retried");
 
     *desk.made.cut.lock().unwrap() = true;
-    let Input::PublishFailed { reason } = desk.order(order(2, &[])).await else { panic!("the catalog should still list the service") };
+    let Input::PublishFailed { reason } = desk.order(order(2, &[])).await else {
+        panic!("the catalog should still list the service")
+    };
     assert!(reason.contains("still name"), "{reason}");
     assert_eq!(desk.made.names(), [] as [&str; 0]);
     *desk.made.cut.lock().unwrap() = false;
     assert_eq!(desk.answers.recv().await.unwrap(), Input::Published { revision: 2 });
-    assert_eq!(desk.made.known.lock().unwrap().len(), 0, "the removal is retried although the Consul agent has dropped the service");
+    assert_eq!(
+        desk.made.known.lock().unwrap().len(),
+        0,
+        "the removal is retried although the Consul agent has dropped the service"
+    );
 }
 
 #[tokio::test(start_paused = true)]

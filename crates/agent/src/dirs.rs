@@ -317,7 +317,11 @@ mod tests {
             assert_eq!(mode(file), 0o600, "{file}");
         }
         let volume = dirs.volume(id(1), "data");
-        assert_eq!(fs::metadata(volume).unwrap().permissions().mode() & 0o777, 0o777, "instance directories stay writable");
+        assert_eq!(
+            fs::metadata(volume).unwrap().permissions().mode() & 0o777,
+            0o777,
+            "instance directories stay writable"
+        );
     }
 
     #[test]

@@ -456,11 +456,7 @@ fn say(note: &Note) {
                      orphan list`)");
         }
         Note::Outdated { generation, known } => {
-            tracing::error!(
-                generation,
-                known,
-                "ignoring a control plane with older state (restored from a backup?)"
-            );
+            tracing::error!(generation, known, "ignoring a control plane with older state (restored from a backup?)");
         }
         Note::Stuck { instance, message } => {
             tracing::warn!(%instance, reason = message, "cannot stop or remove the container; retrying");

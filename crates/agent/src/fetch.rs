@@ -219,7 +219,9 @@ impl Fetcher {
             if answer.status.is_redirection() {
                 let to = answer.headers.get(LOCATION).and_then(|it| it.to_str().ok());
                 let to = to.and_then(|it| url.join(it).ok());
-                let to = to.ok_or_else(|| failed(format!("the server returned {} without a valid Location header", answer.status)))?;
+                let to = to.ok_or_else(|| {
+                    failed(format!("the server returned {} without a valid Location header", answer.status))
+                })?;
                 url = rules::redirect(&self.config, to)?;
                 continue;
             }

@@ -28,7 +28,10 @@ impl Metrics {
         let metrics = Self {
             docker: HistogramVec::new(opts.buckets(buckets), &["operation", "result"])?,
             instances: IntGaugeVec::new(
-                Opts::new("ekiden_agent_instances", "Instances on this node by state. Serving (healthy) instances also count as running."),
+                Opts::new(
+                    "ekiden_agent_instances",
+                    "Instances on this node by state. Serving (healthy) instances also count as running.",
+                ),
                 &["state"],
             )?,
             quarantined: IntGauge::new(

@@ -104,7 +104,9 @@ mod tests {
         let stream = member.accept(listener.accept().await.unwrap().0).await.unwrap();
         let shown = stream.subject();
         let mut link = Link::new(stream);
-        let Greeting::<(), _>::Certify(application) = link.receive().await.unwrap() else { panic!("expected a certificate request") };
+        let Greeting::<(), _>::Certify(application) = link.receive().await.unwrap() else {
+            panic!("expected a certificate request")
+        };
         link.send(&answer(&member, shown.as_ref(), &application, now, |_| Err(String::new()))).await.unwrap();
         let renewed = async {
             while agent.valid().is_half_over(now) {

@@ -278,7 +278,11 @@ mod tests {
         let expect = |role, scope: &str| Ok(("anna@pay.example".to_owned(), role, scope.to_owned()));
         assert_eq!(anna(json!(["all", "pay"])), expect(Role::Deployer, "/pay"));
         assert_eq!(anna(json!(["pay", "sre"])), expect(Role::Admin, "/"));
-        assert_eq!(anna(json!("pay")), expect(Role::Deployer, "/pay"), "some providers send a single group as a string");
+        assert_eq!(
+            anna(json!("pay")),
+            expect(Role::Deployer, "/pay"),
+            "some providers send a single group as a string"
+        );
         let refused = "'anna@pay.example' has no access: no role is granted to the groups 'all', 'x\\n'";
         assert_eq!(anna(json!(["all", "x\n"])).unwrap_err(), refused);
         assert!(anna(Value::Null).unwrap_err().contains("reported no groups"));

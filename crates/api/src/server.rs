@@ -69,7 +69,7 @@ pub struct Port {
     pub members: mpsc::Receiver<FromMember>,
 }
 
-/// Who has connected.
+/// A new connection.
 enum Arrived {
     Client(TcpStream),
     Member(u64, Box<dyn Channel>),

@@ -161,7 +161,9 @@ impl Copying<'_> {
             match run.pod.as_mut().map(|it| &mut it.containers[..]) {
                 None => run.image.clone_from(image),
                 Some([one]) => one.image.clone_from(image),
-                Some(_) => wrong.push("is a pod with several containers, so the image override is ambiguous".to_owned()),
+                Some(_) => {
+                    wrong.push("is a pod with several containers, so the image override is ambiguous".to_owned())
+                }
             }
         }
         wrong.extend(self.copy_release_command(original, wish, &mut copy));

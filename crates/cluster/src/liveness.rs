@@ -329,7 +329,9 @@ mod tests {
 
     fn write(state: &mut State, command: Command, now: u64) {
         let (index, time, moment) = (state.index() + 1, Timestamp(now), Moment(now));
-        state.apply(Entry { index, time, moment, principal: Principal::Leader, command }).expect("the command changes the state");
+        state
+            .apply(Entry { index, time, moment, principal: Principal::Leader, command })
+            .expect("the command changes the state");
     }
 
     #[test]

@@ -41,9 +41,7 @@ pub enum Rejected {
         app: AppId,
     },
     /// One app's path would be nested in another's.
-    #[error(
-        "App '{app}' cannot be created: it would contain or be nested in app '{other}'. Choose another id."
-    )]
+    #[error("App '{app}' cannot be created: it would contain or be nested in app '{other}'. Choose another id.")]
     Nested {
         /// The new app.
         app: AppId,
@@ -215,8 +213,10 @@ pub enum Rejected {
         instance: InstanceId,
     },
     /// An orphan cannot be adopted.
-    #[error("orphan '{instance}' cannot be adopted: {why}. Once its app has other instances, remove it with `ekiden \
-             orphan remove`")]
+    #[error(
+        "orphan '{instance}' cannot be adopted: {why}. Once its app has other instances, remove it with `ekiden \
+             orphan remove`"
+    )]
     Unadoptable {
         /// The instance.
         instance: InstanceId,
@@ -305,8 +305,10 @@ pub enum Rejected {
         path: PathId,
     },
     /// The limit on the number or size of secrets is reached.
-    #[error("the limit of {SECRETS_MAX} secrets, or on their total size, is reached: remove one with `ekiden secret \
-             rm`")]
+    #[error(
+        "the limit of {SECRETS_MAX} secrets, or on their total size, is reached: remove one with `ekiden secret \
+             rm`"
+    )]
     TooManySecrets,
     /// No such run policy.
     #[error("No run policy exists for '{path}': run `ekiden policy list` to list policies")]
@@ -418,7 +420,9 @@ impl fmt::Display for Refusal {
         let Self { name, role, scope, needs, path } = self;
         match path {
             None => write!(f, "'{name}' has the role {role} on '{scope}', but this requires the role {needs}"),
-            Some(path) if path.is_root() => write!(f, "'{name}' has the role {role} on '{scope}', but this requires access to '/'"),
+            Some(path) if path.is_root() => {
+                write!(f, "'{name}' has the role {role} on '{scope}', but this requires access to '/'")
+            }
             Some(path) => write!(f, "'{name}' has the role {role} on '{scope}', which does not include '{path}'"),
         }
     }
@@ -443,7 +447,10 @@ impl Barred {
         let told: Vec<String> = all.iter().take(Self::TOLD).map(ToString::to_string).collect();
         let more =
             if all.len() > Self::TOLD { format!("; and {} more", all.len() - Self::TOLD) } else { String::new() };
-        format!("{}{more}. An admin of the enclosing group can change the policy: see `ekiden policy show`", told.join("; "))
+        format!(
+            "{}{more}. An admin of the enclosing group can change the policy: see `ekiden policy show`",
+            told.join("; ")
+        )
     }
 }
 
@@ -471,8 +478,9 @@ impl Misnamed {
 
     fn list(all: &[Self]) -> String {
         let told = all.iter().take(Self::TOLD);
-        let told: Vec<String> =
-            told.map(|Self { app, name, why }| format!("app '{app}' references '${{service.{name}}}': {why}")).collect();
+        let told: Vec<String> = told
+            .map(|Self { app, name, why }| format!("app '{app}' references '${{service.{name}}}': {why}"))
+            .collect();
         let more =
             if all.len() > Self::TOLD { format!("; and {} more", all.len() - Self::TOLD) } else { String::new() };
         format!("{}{more}", told.join("; "))

@@ -174,8 +174,10 @@ pub enum SubmitError {
         why: String,
     },
     /// The change was proposed but its outcome is unknown. Check before retrying.
-    #[error("the change was proposed, but its outcome is unknown ({why}): check whether it was applied before you \
-             retry")]
+    #[error(
+        "the change was proposed, but its outcome is unknown ({why}): check whether it was applied before you \
+             retry"
+    )]
     Unknown {
         /// A user-facing reason.
         why: String,
@@ -220,19 +222,19 @@ pub struct Leadership {
     pub this_http: String,
 }
 
-/// A connection of another member.
+/// A connection from another server.
 pub struct FromMember {
-    /// Which one, by its certificate.
+    /// The server's ID, from its certificate.
     pub member: u64,
-    /// Where it is.
+    /// The server's address.
     pub address: SocketAddr,
-    /// By which it speaks HTTP.
+    /// The stream that carries HTTP.
     pub stream: Box<dyn Channel>,
-    /// Cancelled when it shall end as soon as the request under way is answered.
+    /// When cancelled, the connection closes after the current request.
     pub ends: CancellationToken,
 }
 
-/// What the cluster keeps of a token in its place.
+/// Returns the hash that the cluster stores instead of a token.
 pub fn sum_of(bytes: impl AsRef<[u8]>) -> Sum {
     let sum = Sha256::digest(bytes);
     let half = |at: usize| sum[at..at + 8].iter().fold(0, |number, it| number << 8 | u64::from(*it));

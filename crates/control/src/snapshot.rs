@@ -222,7 +222,8 @@ impl Snapshot {
 ///
 /// Fails on I/O errors, which never leave a partial file.
 pub fn keep(file: &Path, bytes: &[u8]) -> io::Result<()> {
-    let name = file.file_name().ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "the path has no file name"))?;
+    let name =
+        file.file_name().ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "the path has no file name"))?;
     let dir = file.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let unfinished = dir.join(format!("{UNFINISHED}{}", name.to_string_lossy()));
     let write = || {

@@ -26,8 +26,7 @@ pub(crate) enum Bump {
 }
 
 /// The sections of the release notes, in order, with their commit types.
-const PARTS: [(&str, &[&str]); 4] =
-    [("Breaking", &[]), ("New", &["feat"]), ("Fixed", &["fix"]), ("Faster", &["perf"])];
+const PARTS: [(&str, &[&str]); 4] = [("Breaking", &[]), ("New", &["feat"]), ("Fixed", &["fix"]), ("Faster", &["perf"])];
 
 /// A parsed commit subject.
 struct Subject<'a> {

@@ -103,7 +103,8 @@ fn path_of(typed: &str) -> Result<JsonPath, String> {
         Some('.' | '[') => format!("${inner}"),
         _ => format!("$.{inner}"),
     };
-    JsonPath::parse(&whole).map_err(|err| format!("`{typed}` is not a valid JSONPath: {err}; expected one such as `$[*].id`"))
+    JsonPath::parse(&whole)
+        .map_err(|err| format!("`{typed}` is not a valid JSONPath: {err}; expected one such as `$[*].id`"))
 }
 
 /// Formats the matches of a path: strings unquoted, and other values as JSON.

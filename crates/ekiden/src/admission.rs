@@ -123,7 +123,8 @@ pub(crate) struct AgentJoinArgs {
 }
 
 fn number(typed: &str) -> Result<u64, String> {
-    u64::from_str_radix(typed, 16).map_err(|_| format!("`{typed}` is not a node ID; expected a hex value such as 0123456789abcdef"))
+    u64::from_str_radix(typed, 16)
+        .map_err(|_| format!("`{typed}` is not a node ID; expected a hex value such as 0123456789abcdef"))
 }
 
 /// Runs a subcommand of `ekiden server`.
@@ -240,7 +241,9 @@ fn recover(RecoverArgs { dir, yes }: &RecoverArgs) -> anyhow::Result<()> {
         return Ok(());
     }
     remains.go_on_alone().with_context(|| format!("cannot write to {dir}"))?;
-    say(&format!("Server {id} is now the only server. Start it, then add others with `ekiden server join-token member`\n"));
+    say(&format!(
+        "Server {id} is now the only server. Start it, then add others with `ekiden server join-token member`\n"
+    ));
     Ok(())
 }
 
@@ -279,17 +282,13 @@ fn invite(args: &InviteArgs) -> anyhow::Result<()> {
     let token = token.with_context(|| ca::none_in(data_dir))?;
     let known = args.address.clone().or_else(|| identity::address_of(data_dir));
     if known.is_none() {
-        say(
-            "This server has not been started yet. Start it, then run this on the new host with this server's \
-             address:\n",
-        );
+        say("This server has not been started yet. Start it, then run this on the new host with this server's \
+             address:\n");
     } else {
         say("Run this on the new host. The token can be used once:\n");
     }
     if let Who::Agent { node_id: Some(_) } = args.who {
-        say(
-            "Then restart its agent. All earlier certificates of this node will be rejected.\n",
-        );
+        say("Then restart its agent. All earlier certificates of this node will be rejected.\n");
     }
     let address = known.unwrap_or_else(|| "HOST:4800".to_owned());
     writeln!(std::io::stdout(), "ekiden {role} join {address} --token {token}").context("cannot write to stdout")
@@ -335,5 +334,8 @@ pub(crate) fn member(data_dir: &Path, cluster: &str, id: u64) -> Result<Option<I
     if *identity.subject() == meant {
         return Ok(Some(identity));
     }
-    Err(format!("{dir} belongs to {role} of cluster `{own}`, but the configuration specifies {} of `{cluster}`", meant.role))
+    Err(format!(
+        "{dir} belongs to {role} of cluster `{own}`, but the configuration specifies {} of `{cluster}`",
+        meant.role
+    ))
 }

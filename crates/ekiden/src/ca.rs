@@ -79,7 +79,11 @@ fn show(data_dir: &Path) -> anyhow::Result<()> {
 }
 
 async fn rotate(data_dir: &Path, overlap: Duration) -> anyhow::Result<()> {
-    ensure!(overlap >= OVERLAP_MIN, "the grace period must be at least {} s, so that all hosts can get a new certificate", OVERLAP_MIN.as_secs());
+    ensure!(
+        overlap >= OVERLAP_MIN,
+        "the grace period must be at least {} s, so that all hosts can get a new certificate",
+        OVERLAP_MIN.as_secs()
+    );
     let mut authority = Authority::load(data_dir)?.with_context(|| none_in(data_dir))?;
     // Fail early on anything that the server would reject.
     authority.rotate("", SystemTime::now(), overlap)?;
@@ -92,8 +96,6 @@ async fn rotate(data_dir: &Path, overlap: Duration) -> anyhow::Result<()> {
         }
         sleep(LOOK_EVERY).await;
     }
-    say(
-        "Created a new CA. Servers and agents switch to it automatically; run `ekiden server ca` to check progress.\n",
-    );
+    say("Created a new CA. Servers and agents switch to it automatically; run `ekiden server ca` to check progress.\n");
     show(data_dir)
 }

@@ -52,7 +52,10 @@ pub(crate) async fn settle(control: Control, consul: Client) {
             Ok(n) => tracing::info!(n, "removed stale Consul registrations of lost nodes"),
             // Log only at the slow rate.
             Err(error) if pause == NOW_AND_THEN => {
-                tracing::warn!(error = with_causes(&error), "cannot remove stale Consul registrations of lost nodes; will retry");
+                tracing::warn!(
+                    error = with_causes(&error),
+                    "cannot remove stale Consul registrations of lost nodes; will retry"
+                );
             }
             Err(_) => {}
         }

@@ -63,10 +63,8 @@ pub(crate) fn restore(RestoreArgs { file, dir, without_keys }: &RestoreArgs) -> 
         content.n_nodes,
     ));
     if !is_known {
-        say(
-            "- The cluster has a new CA. Join each agent again, and give clients the new fingerprint: `ekiden server \
-             ca`\n",
-        );
+        say("- The cluster has a new CA. Join each agent again, and give clients the new fingerprint: `ekiden server \
+             ca`\n");
     }
     if *without_keys && content.n_secrets > 0 {
         say("- Secrets may no longer be decryptable. Set each one again: `ekiden secret list`\n");

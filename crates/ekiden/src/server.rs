@@ -120,7 +120,8 @@ pub(crate) async fn run(
         ..api::Config::default()
     };
     if let Some(consul) = consul {
-        let consul = consul_agent::Client::new(&consul).context("cannot create a Consul client for `consul.address`")?;
+        let consul =
+            consul_agent::Client::new(&consul).context("cannot create a Consul client for `consul.address`")?;
         tokio::spawn(shutdown.clone().run_until_cancelled_owned(estate::settle(server.control.clone(), consul)));
     }
     server.serve((http, certificate), config, &registry, shutdown).await

@@ -64,8 +64,7 @@ impl Authority {
     /// Fails if the maximum number of keys is already trusted.
     pub fn rotate(&mut self, cluster: &str, now: SystemTime, overlap: Duration) -> Result<(), Error> {
         if self.keys.len() >= KEYS_MAX {
-            let why =
-                format!("{KEYS_MAX} CAs are already trusted: wait until the oldest is retired");
+            let why = format!("{KEYS_MAX} CAs are already trusted: wait until the oldest is retired");
             return Err(Error::unusable(why));
         }
         // The new key must sort as the newest, even if the clock is behind.
@@ -237,8 +236,7 @@ impl Key {
     /// Returns this key's certificate cross-signed by `earlier`, as PEM.
     fn certified_by(&self, earlier: &Self, now: SystemTime) -> Result<String, Error> {
         let der = CertificateDer::from_pem_slice(self.certificate.as_bytes());
-        let name =
-            der.ok().and_then(|it| name_of(&it)).ok_or(Error::Damaged { what: "the CA certificate" })?;
+        let name = der.ok().and_then(|it| name_of(&it)).ok_or(Error::Damaged { what: "the CA certificate" })?;
         let mut params = params(&name, now, LIFETIME);
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::DigitalSignature];

@@ -60,7 +60,9 @@ impl Keyring {
     /// Generates another key, which is used once it has had time to reach all servers.
     pub fn add(&mut self, now: SystemTime) -> Result<(), Error> {
         if self.keys.len() >= KEYS_MAX {
-            return Err(Error::unusable(format!("the limit of {KEYS_MAX} keys is reached: remove old ones from {FILE}")));
+            return Err(Error::unusable(format!(
+                "the limit of {KEYS_MAX} keys is reached: remove old ones from {FILE}"
+            )));
         }
         self.keys.push(Key::draw(now)?);
         self.keys.sort();
@@ -201,7 +203,10 @@ mod tests {
         let first = keys.clone();
         let old = keys.seal("a", VALUE, now).unwrap();
         keys.add(later(now)).unwrap();
-        assert!(first.open("a", &keys.seal("a", VALUE, later(now)).unwrap()).is_ok(), "the new key has not propagated yet");
+        assert!(
+            first.open("a", &keys.seal("a", VALUE, later(now)).unwrap()).is_ok(),
+            "the new key has not propagated yet"
+        );
         let new = keys.seal("a", VALUE, later(later(now))).unwrap();
         assert!(matches!(first.open("a", &new), Err(Unopened::OtherKey(_))));
         assert_eq!((keys.open("a", &old).unwrap(), keys.open("a", &new).unwrap()), (VALUE.to_vec(), VALUE.to_vec()));

@@ -102,7 +102,10 @@ impl Papers {
 
 impl fmt::Debug for Papers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Credentials").field("subject", &self.subject).field("valid", &self.valid).finish_non_exhaustive()
+        f.debug_struct("Credentials")
+            .field("subject", &self.subject)
+            .field("valid", &self.valid)
+            .finish_non_exhaustive()
     }
 }
 

@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl App {
-    /// The version that its instances are brought to now: the wanted one, or the one it stays at while its deployment
-    /// has not come to it or the wanted one is blocked. Absent: it has none yet.
+    /// Returns the target version, if any: the desired one, or the one the app stays at while it waits for its turn in
+    /// a deployment or the desired one is blocked.
     pub fn aim(&self) -> Option<&Arc<AppVersion>> {
         match self.held {
             None if self.is_blocked() => self.versions.get(&self.gate.fallback?),
@@ -18,8 +18,8 @@ impl App {
         }
     }
 
-    /// How many instances it shall have now: as many as what they are brought to asks for, or as it had when its
-    /// deployment was paused; none where it is on its way out.
+    /// Returns the desired instance count: that of the target version, the count when the deployment was paused, or
+    /// zero during removal.
     pub fn n_wanted(&self) -> u32 {
         if self.removing {
             return 0;
@@ -29,39 +29,39 @@ impl App {
         if wanted > 0 && self.is_job() { u32::from(self.run().is_some()) } else { wanted }
     }
 
-    /// Whether it is a job: it has an instance while a run is under way, and none in between.
+    /// Returns whether the app is a job, which has an instance only during a run.
     pub fn is_job(&self) -> bool {
         self.aim().unwrap_or(&self.current).spec.policy.is_job()
     }
 
-    /// The run of a job that is under way.
+    /// Returns the job run in progress.
     pub fn run(&self) -> Option<&Run> {
         self.runs.as_ref()?.open.as_ref()
     }
 
-    /// Whether it is a job that begins by itself, and is not suspended.
+    /// Returns whether the app is a scheduled job that is not suspended.
     pub fn has_schedule(&self) -> bool {
         let aim = self.aim().filter(|it| it.spec.instances > 0 && !self.removing && !self.is_paused());
         aim.is_some_and(|it| it.spec.policy.labels.contains_key(SCHEDULE_LABEL))
     }
 
-    /// Up to when its schedule is done with, where clocks show this: what was to be before somebody said so is nobody's
-    /// concern.
+    /// Returns the time up to which the schedule has been processed. Times before the schedule was configured are
+    /// skipped.
     pub fn ticked(&self, clock: Timestamp) -> Timestamp {
         let configured = self.aim().map_or(Timestamp(0), |it| it.configured);
         let ticked = self.runs.as_ref().map_or(configured, |it| it.ticked.max(configured));
-        // Whoever was ahead by so much when it was noted was wrong.
+        // A time this far ahead came from a wrong clock.
         if ticked.since_ms(clock) > LATE_MS_MAX { clock } else { ticked }
     }
 
-    /// The time for which the next run of a job begins by its schedule, which may be over, where clocks show this one. Absent:
-    /// it has none, or is suspended.
+    /// Returns a job's next scheduled time, which may be in the past. Returns `None` if it has no schedule or is
+    /// suspended.
     pub fn next_run(&self, clock: Timestamp) -> Option<Timestamp> {
         let aim = self.aim().filter(|_| self.has_schedule())?;
         Schedule::of(&aim.spec.policy.labels).ok()??.next(self.ticked(clock), clock)
     }
 
-    /// When a job's instance takes too long.
+    /// Returns when a job's instance times out.
     pub fn overdue_at(&self, instance: &Instance) -> Option<Moment> {
         let started =
             instance.started.filter(|_| instance.is_running() && instance.goal == Goal::Run && self.is_job())?;
@@ -69,30 +69,30 @@ impl App {
         Some(started.plus_ms(terms.timeout_ms))
     }
 
-    /// Whether its deployment is paused.
+    /// Returns whether the app's deployment is paused.
     pub fn is_paused(&self) -> bool {
         self.held.is_some_and(|it| it.keeps.is_some())
     }
 
-    /// The attributes by which its instances are counted, constraint by constraint.
+    /// Returns the attributes that the app's constraints count instances by.
     pub fn counted_fields(&self) -> impl Iterator<Item = &str> {
         let constraints = &self.aim().unwrap_or(&self.current).spec.policy.constraints;
         constraints.iter().filter(|it| it.is_counted() && !it.is_by_name()).map(|it| it.field.as_str())
     }
 
-    /// Whether a deployment replaces its out-of-date instances now. Otherwise every instance is as good as another:
-    /// nobody has asked for it, it was cancelled, or it is not the app's turn. A job's ends by itself.
+    /// Returns whether a deployment is replacing the app's outdated instances now. Otherwise (no deployment, cancelled,
+    /// or not its turn) all instances are treated alike. A job's instance is left to finish.
     pub fn is_turning(&self) -> bool {
         self.deployment.is_some() && self.held.is_none() && !self.is_job()
     }
 
-    /// Whether an instance runs what is aimed at.
+    /// Returns whether an instance runs the target version.
     pub fn is_current(&self, instance: &Instance) -> bool {
         self.aim().is_some_and(|it| instance.run == it.run) || self.is_job()
     }
 
-    /// The version whose policy an instance follows: of those that have its content, the one aimed at, or the newest;
-    /// but what health checks ask it stays the same until it is told otherwise.
+    /// Returns the version whose policy applies to an instance: the target or newest version with the same run spec.
+    /// The instance keeps its health checks until it is explicitly switched.
     pub fn followed_by(&self, instance: &Instance) -> Option<&Arc<AppVersion>> {
         let newest = self.newest_for(instance)?;
         let told = self.versions.get(&instance.follows).filter(|it| it.run == instance.run && !it.asks_as(newest));
@@ -100,7 +100,7 @@ impl App {
         self.versions.values().rev().find(|it| it.run == instance.run && it.asks_as(told))
     }
 
-    /// Whether an instance is yet to be told by which health checks the version aimed at judges it.
+    /// Returns whether an instance has yet to switch to the target version's health checks.
     pub fn is_behind(&self, instance: &Instance) -> bool {
         let newest = self.newest_for(instance).map(|it| it.version);
         self.followed_by(instance).map(|it| it.version) != newest
@@ -116,48 +116,48 @@ impl App {
         aim.or_else(newest)
     }
 
-    /// Since when an instance has been running, healthy by what it is judged by, and ready. Absent: it is not.
+    /// Returns since when an instance has been running, healthy and ready, if it is.
     pub fn good_since(&self, instance: &Instance) -> Option<Moment> {
         let (checked, asked) = self.asks(instance);
         instance.good_since(checked, asked)
     }
 
-    /// Whether an instance must be healthy, and ready, to be good.
+    /// Returns whether an instance must pass health checks, and whether it must pass a readiness check.
     pub fn asks(&self, instance: &Instance) -> (bool, bool) {
         let asked = self.followed_by(instance).is_some_and(|it| !it.spec.policy.readiness_checks.is_empty());
         (self.is_checked(instance), asked)
     }
 
-    /// Whether an instance serves: running, and healthy where the version that it is judged by has health checks.
+    /// Returns whether an instance is running and passes its health checks, if it has any.
     pub fn is_served_by(&self, instance: &Instance) -> bool {
         instance.is_serving(self.is_checked(instance))
     }
 
-    /// Whether the version that an instance is judged by has health checks.
+    /// Returns whether health checks apply to an instance.
     fn is_checked(&self, instance: &Instance) -> bool {
         let judge = self.versions.get(&instance.judged_by).filter(|it| it.run == instance.run);
         judge.or_else(|| self.followed_by(instance)).is_some_and(|it| !it.spec.policy.health_checks.is_empty())
     }
 
-    /// Whether an instance is judged by what the version aimed at asks.
+    /// Returns whether an instance's health comes from the target version's checks.
     pub fn is_judged_as_wanted(&self, instance: &Instance) -> bool {
         !self.is_behind(instance) && self.is_judged(instance)
     }
 
-    /// Whether what is known of an instance's health is the answer to what the version that it follows asks; where
-    /// nobody can say any more what was asked, it is.
+    /// Returns whether an instance's reported health comes from the checks that now apply to it. True if the checks
+    /// behind the report are no longer known.
     pub fn is_judged(&self, instance: &Instance) -> bool {
         let Some(asked) = self.versions.get(&instance.judged_by) else { return true };
         self.followed_by(instance).is_none_or(|it| it.asks_as(asked))
     }
 
-    /// Whether an instance is ready to take an old one's place, as far as its readiness check is concerned.
+    /// Returns whether an instance has passed its readiness check, or has none.
     pub fn is_ready(&self, instance: &Instance) -> bool {
         instance.readiness.ready
             || self.followed_by(instance).is_none_or(|it| it.spec.policy.readiness_checks.is_empty())
     }
 
-    /// Whether the wanted version has health checks.
+    /// Returns whether the desired version has health checks.
     pub fn has_checks(&self) -> bool {
         !self.current.spec.policy.health_checks.is_empty()
     }
@@ -198,14 +198,14 @@ impl App {
 }
 
 impl AppVersion {
-    /// Whether the health checks of both ask the same.
+    /// Returns whether both versions have the same health check probes.
     pub fn asks_as(&self, other: &Self) -> bool {
         let [ours, theirs] = [self, other].map(|it| it.spec.policy.health_checks.iter().map(HealthCheck::question));
         ours.eq(theirs)
     }
 
-    /// How many instances an update must leave healthy, and how many it may have at once (`docs/marathon.md`, Upgrade
-    /// strategy). A resident app never has more than wanted: an old instance goes before its successor comes.
+    /// Returns the minimum healthy and maximum total instance counts during an update (`docs/marathon.md`, Upgrade
+    /// strategy). A resident app never exceeds its desired count: an old instance stops before its replacement starts.
     pub fn limits(&self) -> (u32, u32) {
         let (n, upgrade) = (self.spec.instances, self.spec.policy.upgrade);
         if self.spec.policy.is_job() {
@@ -217,7 +217,7 @@ impl AppVersion {
         (upgrade.min_healthy(n), upgrade.max_running(n))
     }
 
-    /// How many host ports an instance takes.
+    /// Returns the number of host ports per instance.
     pub fn n_host_ports(&self) -> usize {
         self.spec.run.host_ports().count()
     }
@@ -227,7 +227,7 @@ impl AppVersion {
         self.spec.run == other.spec.run && self.spec.policy == other.spec.policy
     }
 
-    /// Whether its instances have this secret.
+    /// Returns whether this version uses the secret.
     pub fn has(&self, secret: &PathId) -> bool {
         self.spec.run.secrets.values().any(|it| it == secret)
     }

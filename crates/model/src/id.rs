@@ -386,7 +386,7 @@ fn parse_uuid(text: &str) -> Result<NonZeroU128, NotAUuid> {
 }
 
 impl PathId {
-    /// Whether a path is this one, or inside of it.
+    /// Returns whether `path` equals this path or lies under it.
     pub fn covers(&self, path: &str) -> bool {
         self.is_root() || self.as_str() == path || self.contains(path)
     }

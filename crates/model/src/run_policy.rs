@@ -116,7 +116,10 @@ impl RunPolicy {
         }
         if self.digests {
             for image in images.iter().filter(|it| !it.contains('@') && !run.pinned(it).contains('@')) {
-                found.push(("digests", format!("image '{image}' has no digest, and none could be resolved from its registry")));
+                found.push((
+                    "digests",
+                    format!("image '{image}' has no digest, and none could be resolved from its registry"),
+                ));
             }
         }
         let network = match &run.network {

@@ -117,7 +117,7 @@ impl RunSpec {
     }
 }
 
-/// By what an agent knows the secret for registries among an instance's. No app can give one this name.
+/// The name under which an agent receives the registry credentials. No app secret can have this name.
 pub const LOGIN_NAME: &str = "";
 
 #[cfg(test)]

@@ -8,10 +8,11 @@ use crate::{
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// One instance of the image `web:1` in the bridge network with so many ports: 100 mCPU, 64 MiB, no health check.
+/// Returns an app with one `web:1` instance on the bridge network, `n_ports` ports, 100 mCPU, 64 MiB and no health
+/// check.
 ///
 /// # Panics
-/// This is no id of an app.
+/// Panics if `id` is not a valid app ID.
 pub fn app(id: &str, n_ports: usize) -> AppSpec {
     AppSpec {
         id: AppId::parse(id).expect("a valid id"),
@@ -61,7 +62,7 @@ pub fn app(id: &str, n_ports: usize) -> AppSpec {
     }
 }
 
-/// Port 8080 of the container, by TCP, at any port of the host.
+/// Returns TCP container port 8080 with a dynamic host port.
 pub fn port() -> PortSpec {
     PortSpec {
         container_port: 8080,
@@ -73,7 +74,7 @@ pub fn port() -> PortSpec {
     }
 }
 
-/// Every second, for a second, three failures allowed, no grace.
+/// Returns a check with a 1 s interval and timeout, three allowed failures and no grace period.
 pub fn health_check(kind: HealthKind) -> HealthCheck {
     HealthCheck {
         kind,
@@ -88,7 +89,7 @@ pub fn health_check(kind: HealthKind) -> HealthCheck {
     }
 }
 
-/// An instance of such an app that shall run, on one host port after the other from 31 000 on.
+/// Returns an assignment to run `spec`, with consecutive host ports from 31000.
 pub fn assignment(instance: InstanceId, spec: AppSpec) -> Assignment {
     Assignment {
         instance,
@@ -107,7 +108,7 @@ pub fn assignment(instance: InstanceId, spec: AppSpec) -> Assignment {
     }
 }
 
-/// A node without room, whose agent has this identity.
+/// Returns a node with no capacity and agent ID `n`.
 pub fn node(n: u64) -> NodeDescription {
     NodeDescription {
         id: NodeId::new(&format!("n{n:04}")),

@@ -81,7 +81,9 @@ impl Reading {
         if !is_name(name) {
             return Err(format!("invalid name `{name}`: use letters, digits and -_.:/"));
         }
-        let value = amount(value).ok_or_else(|| format!("invalid value `{value}`: use a number such as 12.5, or failures per attempts such as 3/1200"))?;
+        let value = amount(value).ok_or_else(|| {
+            format!("invalid value `{value}`: use a number such as 12.5, or failures per attempts such as 3/1200")
+        })?;
         if better == Some(Better::More) && matches!(value, Value::Failures { .. }) {
             return Err(format!("`{name}` counts failures, so more cannot be better"));
         }

@@ -757,7 +757,8 @@ struct Metrics {
 impl Metrics {
     fn new(registry: &Registry) -> Self {
         let buckets = prometheus::exponential_buckets(0.000_05, 4.0, 10).expect("constants in range");
-        let options = HistogramOpts::new("ekiden_plan_seconds", "Time to compare desired and actual state and place instances.");
+        let options =
+            HistogramOpts::new("ekiden_plan_seconds", "Time to compare desired and actual state and place instances.");
         let counter = |name: &str, help: &str| {
             let it = IntCounter::with_opts(Opts::new(name, help)).expect("the name is valid");
             registry.register(Box::new(it.clone())).expect("registered once");

@@ -58,8 +58,11 @@ pub fn restore(path: &Path, cluster: &str, state: State, now: SystemTime) -> Res
     let (mut log, _) = Log::open(dir, Options::default())?;
     let hard_state = HardState { term: TERM, commit: mark.index, ..HardState::default() };
     log.append(&Frame { hard_state: Some(hard_state), snapshot: Some(mark), entries: Vec::new() })?;
-    let io =
-        |source| LogError::Io { operation: "change the owner of the files in", file: path.display().to_string(), source };
+    let io = |source| LogError::Io {
+        operation: "change the owner of the files in",
+        file: path.display().to_string(),
+        source,
+    };
     give_to_owner(path).map_err(io)?;
     Ok(id)
 }

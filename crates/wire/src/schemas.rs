@@ -132,9 +132,10 @@ fn definition(needs_id: bool) -> Value {
         fields.remove("versionInfo");
     }
     schema["title"] = (if needs_id { "AppDefinition" } else { "AppUpdate" }).into();
-    schema["description"] = "An app definition. Omitted fields take their defaults. Marathon's legacy fields `ports`, `uris` and \
+    schema["description"] =
+        "An app definition. Omitted fields take their defaults. Marathon's legacy fields `ports`, `uris` and \
              `container.docker.network` are also accepted."
-        .into();
+            .into();
     schema["example"] = json!({
         "id": "/pay/api",
         "instances": 2,

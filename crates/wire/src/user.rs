@@ -3,13 +3,13 @@
 use cluster::Principal;
 use http::HeaderName;
 
-/// The header that says it.
+/// The header with the caller's self-reported name.
 pub const HEADER: HeaderName = HeaderName::from_static("ekiden-user");
 
-/// A name has no more characters.
+/// Maximum length of a user name.
 pub const CHARS_MAX: usize = Principal::NAME_CHARS_MAX;
 
-/// Whether a user may have this name: characters that can be seen, and single spaces between them.
+/// Returns whether this is a valid user name: printable characters, separated by single spaces.
 pub fn is_name(text: &str) -> bool {
     Principal::is_name(text)
 }

@@ -116,7 +116,10 @@ fn end(verdict: &Verdict) -> ExitCode {
     match &verdict.violation {
         None => ExitCode::SUCCESS,
         Some(violation) => {
-            println!("seed {} violated an invariant. {violation}\nreplay: make sim SEED={}", verdict.seed, verdict.seed);
+            println!(
+                "seed {} violated an invariant. {violation}\nreplay: make sim SEED={}",
+                verdict.seed, verdict.seed
+            );
             ExitCode::FAILURE
         }
     }

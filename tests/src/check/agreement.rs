@@ -53,7 +53,9 @@ impl Check for Agreement {
                 let (index, entry) = (taken.entry.index, &taken.entry);
                 let known = self.entries.entry(index).or_insert_with(|| entry.clone());
                 if known != entry {
-                    return Err(format!("server {member} applied {entry:?} at index {index}, but another server applied {known:?}"));
+                    return Err(format!(
+                        "server {member} applied {entry:?} at index {index}, but another server applied {known:?}"
+                    ));
                 }
                 if self.entries.len() > KEPT {
                     self.entries.pop_first();

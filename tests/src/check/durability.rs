@@ -53,11 +53,16 @@ impl Check for Durability {
                 if let Some(promise) = self.promised.get(&index)
                     && name != Some(promise)
                 {
-                    return Err(format!("entry {index} is from {:?}, but was acknowledged as {promise}", taken.entry.principal));
+                    return Err(format!(
+                        "entry {index} is from {:?}, but was acknowledged as {promise}",
+                        taken.entry.principal
+                    ));
                 }
                 if let Some(name) = name {
                     if self.denied.contains(name) {
-                        return Err(format!("{name} was applied at {index}, but reported to its client as not applied"));
+                        return Err(format!(
+                            "{name} was applied at {index}, but reported to its client as not applied"
+                        ));
                     }
                     if let Some(before) = self.applied.insert(name.clone(), index) {
                         return Err(format!("{name} was applied twice: at {before} and at {index}"));
@@ -117,7 +122,10 @@ impl Check for Durability {
                 for (member, state) in *states {
                     self.holds(*member, state)?;
                     if state.index() < newest {
-                        return Err(format!("server {member} is at index {}, behind the acknowledged index {newest}", state.index()));
+                        return Err(format!(
+                            "server {member} is at index {}, behind the acknowledged index {newest}",
+                            state.index()
+                        ));
                     }
                 }
                 Ok(())

@@ -49,7 +49,10 @@ impl Check for Evidence {
                 let failures = taken.after.apps().filter_map(|it| it.last_failure.as_ref());
                 for failure in failures {
                     if failure.evidence.is_some() && !self.known.contains(&failure.instance) {
-                        return Err(format!("instance {} refers to diagnostics that were never saved", failure.instance));
+                        return Err(format!(
+                            "instance {} refers to diagnostics that were never saved",
+                            failure.instance
+                        ));
                     }
                 }
             }

@@ -37,6 +37,9 @@ impl Formats {
         if level <= reads || state.is_former_member(member) {
             return Ok(());
         }
-        Err(format!("server {member} supports format version {reads}, but has version {level} at entry {}", state.index()))
+        Err(format!(
+            "server {member} supports format version {reads}, but has version {level} at entry {}",
+            state.index()
+        ))
     }
 }

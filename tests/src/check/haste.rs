@@ -117,7 +117,10 @@ impl Haste {
         let now = taken.after.moment().0;
         known.n_hasty = if now < known.until { known.n_hasty + 1 } else { 0 };
         if known.n_hasty > BY_CHANCE {
-            return Err(format!("{app} repeatedly launches during its backoff, this time {} ms early", known.until - now));
+            return Err(format!(
+                "{app} repeatedly launches during its backoff, this time {} ms early",
+                known.until - now
+            ));
         }
         Ok(())
     }

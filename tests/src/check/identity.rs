@@ -156,7 +156,10 @@ impl Identity {
             }
             let is_booked = container.ports.iter().all(|(port, _)| known.ports.contains_key(port));
             if runs && !is_booked && state.level() >= cluster::state::level::FOOTPRINTS {
-                return Err(format!("{node}: orphan {name} uses host ports {:?}, which are not reserved", container.ports));
+                return Err(format!(
+                    "{node}: orphan {name} uses host ports {:?}, which are not reserved",
+                    container.ports
+                ));
             }
             if self.doomed.contains(&id) {
                 return Err(format!("{node}: orphan {name} still exists after its removal was requested"));

@@ -96,7 +96,8 @@ impl Locks {
                 (PathId::from(app), terms, true)
             }
             Command::Unlock { lock, broken } => {
-                let was = self.held.remove(lock).ok_or_else(|| format!("{who} released {lock}, which was not active"))?;
+                let was =
+                    self.held.remove(lock).ok_or_else(|| format!("{who} released {lock}, which was not active"))?;
                 let may = was.pins || was.owner == who || broken.is_some();
                 return if may { Ok(()) } else { Err(format!("{who} broke {was:?} without a reason")) };
             }

@@ -90,7 +90,9 @@ impl Pace {
             .into_iter()
             .find(|it| !app.removing && !self.has_lived(taken.after.moment().0, &taken.before, app, it))
         {
-            Some(it) => Err(format!("{}: deployment finished before {} passed the minimum healthy time", app.id, it.id)),
+            Some(it) => {
+                Err(format!("{}: deployment finished before {} passed the minimum healthy time", app.id, it.id))
+            }
             None => Ok(()),
         }
     }

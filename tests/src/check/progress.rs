@@ -54,7 +54,11 @@ impl Check for Progress {
             self.rest = None;
             return Err(format!("the cluster has converged, but the log grew from {index} to {}", state.index()));
         }
-        if since_ms - since < *quiet_ms { Err("the cluster has converged, but not for long enough".to_owned()) } else { Ok(()) }
+        if since_ms - since < *quiet_ms {
+            Err("the cluster has converged, but not for long enough".to_owned())
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -70,7 +74,10 @@ fn as_wanted(state: &State, engines: &[(NodeId, Engine)], now: Moment) -> Result
     }
     for deployment in state.deployments().filter(|it| it.is_active()) {
         if deployment.paused.is_none() && deployment.due().is_some_and(|it| it.plus_ms(LATE_MS) < now) {
-            return Err(format!("deployment {} is past its deadline but not marked failed: {deployment:?}", deployment.id));
+            return Err(format!(
+                "deployment {} is past its deadline but not marked failed: {deployment:?}",
+                deployment.id
+            ));
         }
         if deployment.paused.is_some() && !explain::deployment(state, deployment, now).is_empty() {
             // A user paused it and never resumed it.

@@ -138,7 +138,11 @@ impl Residents {
         let id = instance.id;
         let Some(reservation) = instance.reservation else {
             let stays = is_resident(wanted);
-            return if stays { Err(format!("resident instance {id} was launched without a reservation")) } else { Ok(()) };
+            return if stays {
+                Err(format!("resident instance {id} was launched without a reservation"))
+            } else {
+                Ok(())
+            };
         };
         let own = self.reservations.values().filter(|it| it.app == instance.app && !it.given_up).count();
         // With spare and retained volumes, the `volumes` checker verifies which one an instance gets.

@@ -93,7 +93,8 @@ pub(super) fn patch(bytes: &[u8]) {
     }
     let there = server.ask("GET /v2/apps/a", &[], b"").expect("valid request");
     let there: Value = serde_json::from_str(&there.text).expect("JSON");
-    let back = server.ask("PUT /v2/apps/a?force=true", &[], there["app"].to_string().as_bytes()).expect("valid request");
+    let back =
+        server.ask("PUT /v2/apps/a?force=true", &[], there["app"].to_string().as_bytes()).expect("valid request");
     assert_eq!(back.status, 200, "writing the app back was rejected: {}", back.text);
     assert_eq!(definitions(&server), before, "writing the app back changed it");
     check(&server.fake);

@@ -50,7 +50,11 @@ pub(super) fn docker(bytes: &[u8]) {
         let input = answered.unwrap_or_else(|| said::event(line).unwrap_or(Input::Tick));
         agent.handle(input, Timestamp(n * 1_000));
         let _ = agent.wake_at();
-        assert_eq!(Agent::new(agent_settings(), agent.saved()).saved(), agent.saved(), "the saved state does not round-trip");
+        assert_eq!(
+            Agent::new(agent_settings(), agent.saved()).saved(),
+            agent.saved(),
+            "the saved state does not round-trip"
+        );
     }
 }
 

@@ -82,5 +82,10 @@ pub(super) fn app_file(bytes: &[u8]) {
     let by_id = |a: &wire::v2::App, b: &wire::v2::App| a.id.cmp(&b.id);
     meant_first.sort_by(by_id);
     meant_again.sort_by(by_id);
-    assert_eq!(meant_again, meant_first, "the short form has a different meaning:\n{}", String::from_utf8_lossy(&short));
+    assert_eq!(
+        meant_again,
+        meant_first,
+        "the short form has a different meaning:\n{}",
+        String::from_utf8_lossy(&short)
+    );
 }

@@ -213,7 +213,10 @@ pub(super) fn last_event_id(bytes: &[u8]) {
         let Some(asked) = position(id).filter(|_| answer.status == 200) else { continue };
         let is_reset = answer.text.contains("event: reset");
         let is_of_cluster = matches!(line, "GET /v2/events" | "GET /v3/events");
-        assert!(!is_of_cluster || is_reset == (asked[0] > newest), "{line}: expected a reset exactly if {asked:?} is ahead of the log");
+        assert!(
+            !is_of_cluster || is_reset == (asked[0] > newest),
+            "{line}: expected a reset exactly if {asked:?} is ahead of the log"
+        );
         let told = answer.text.lines().filter_map(|it| position(it.strip_prefix("id: ")?));
         for it in told.filter(|_| !is_reset) {
             assert!(it > asked, "{line}: {it:?} was sent when resuming after {asked:?}");

@@ -65,11 +65,7 @@ fn pattern(pattern: &str, values: &str) {
 
 fn times(text: &str) {
     if let Some(time) = wire::time::parse(text) {
-        assert_eq!(
-            wire::time::parse(&wire::time::print(time)),
-            Some(time),
-            "the time changed when parsed again"
-        );
+        assert_eq!(wire::time::parse(&wire::time::print(time)), Some(time), "the time changed when parsed again");
     }
     if let Some(ns) = wire::time::parse_nanos(text) {
         assert_eq!(wire::time::parse_nanos(&wire::time::print_nanos(ns)), Some(ns));

@@ -164,7 +164,9 @@ mod app_deploy_integration_test {
         world.pass(59);
         assert_eq!(world.outcome(&id), None);
         world.pass(2);
-        let Some(Outcome::Failed { reason, .. }) = world.outcome(&id) else { panic!("the deployment should have failed") };
+        let Some(Outcome::Failed { reason, .. }) = world.outcome(&id) else {
+            panic!("the deployment should have failed")
+        };
         assert!(reason.contains("have not passed their health checks"), "{reason}");
     }
 

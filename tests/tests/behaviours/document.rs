@@ -3,8 +3,7 @@
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
-const BEGIN: &str =
-    "<!-- BEGIN GENERATED: UPDATE_EXPECT=1 cargo test -p tests --test behaviours -->\n";
+const BEGIN: &str = "<!-- BEGIN GENERATED: UPDATE_EXPECT=1 cargo test -p tests --test behaviours -->\n";
 const END: &str = "<!-- END GENERATED -->\n";
 /// The minimum number of mirrored behaviours.
 const AT_LEAST: usize = 250;
@@ -91,8 +90,10 @@ fn read(source: &str, suites: &mut Vec<Suite>) {
 
 fn list(suites: &[Suite]) -> String {
     let n: usize = suites.iter().map(|it| it.behaviours.len()).sum();
-    let mut text =
-        format!("The tests cover {n} behaviours from {} suites.\n\n| Suite | Count | Behaviours |\n|---|---|---|\n", suites.len());
+    let mut text = format!(
+        "The tests cover {n} behaviours from {} suites.\n\n| Suite | Count | Behaviours |\n|---|---|---|\n",
+        suites.len()
+    );
     for Suite { name, behaviours } in suites {
         let names: Vec<&str> = behaviours.iter().map(|it| it.name.as_str()).collect();
         let _ = writeln!(text, "| `{name}` | {} | {} |", names.len(), names.join("; "));

@@ -99,7 +99,10 @@ mod constraints_test {
         assert_eq!(takers(&placed(RACKS, &json!(["jdk", "CLUSTER", "7"]), 0)), ["a1", "b1"]);
         let world = placed(RACKS, &json!(["rack", "CLUSTER"]), 4);
         let racks = values(&world, "rack");
-        assert!(racks.len() == 4 && racks.iter().all(|it| *it == racks[0]), "all share the first instance's rack: {racks:?}");
+        assert!(
+            racks.len() == 4 && racks.iter().all(|it| *it == racks[0]),
+            "all share the first instance's rack: {racks:?}"
+        );
         assert_eq!(values(&placed(RACKS, &json!(["rack", "UNIQUE"]), 5), "rack"), ["1", "2", "3"]);
     }
 

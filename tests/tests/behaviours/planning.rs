@@ -337,7 +337,11 @@ mod deployment_actor_test {
         let world = World::new();
         world.run_spec(small("/a", 0));
         let applied = world.command(Command::RestartApp { app: id("/a"), force: false }).unwrap();
-        assert_eq!(world.outcome(&applied.deployment.unwrap().to_string()), Some(Outcome::Succeeded), "it succeeds immediately");
+        assert_eq!(
+            world.outcome(&applied.deployment.unwrap().to_string()),
+            Some(Outcome::Succeeded),
+            "it succeeds immediately"
+        );
         assert!(world.wanted("/a").is_empty());
     }
 

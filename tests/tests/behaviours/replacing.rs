@@ -60,7 +60,11 @@ mod restart_strategy_test {
 
     #[test]
     fn strategy_for_normal_app_with_1_instance() {
-        assert_eq!(first((100, 0), 1, 1, false), "1 new staging, 1 old running", "one extra instance is allowed temporarily");
+        assert_eq!(
+            first((100, 0), 1, 1, false),
+            "1 new staging, 1 old running",
+            "one extra instance is allowed temporarily"
+        );
     }
 
     #[test]

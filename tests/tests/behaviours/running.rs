@@ -171,7 +171,11 @@ mod readiness_check_integration_test {
         world.put(spec).unwrap();
         world.obey(Health::Healthy);
         world.pass(100);
-        assert_eq!(world.picture("/a"), "1 new healthy, 1 old healthy", "the old instance stays until the new one is ready");
+        assert_eq!(
+            world.picture("/a"),
+            "1 new healthy, 1 old healthy",
+            "the old instance stays until the new one is ready"
+        );
         world.ready(world.wanted("/a")[1], Health::Healthy);
         assert_eq!(world.picture("/a"), "1 new healthy, 1 old stopping");
     }
@@ -458,7 +462,10 @@ mod task_unreachable_integration_test {
         world.settle();
         let after = world.instances("/a")[0].clone();
         assert_ne!(after.id, before.id);
-        assert!(after.reservation.is_none_or(|it| Some(it) != before.reservation), "the replacement must not get the old volume");
+        assert!(
+            after.reservation.is_none_or(|it| Some(it) != before.reservation),
+            "the replacement must not get the old volume"
+        );
         let state = world.state();
         let volumes: u64 = state.nodes().map(|it| it.used.disk_bytes).sum();
         (state.reservations().count(), (volumes >> 20) as usize)

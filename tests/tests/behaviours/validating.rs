@@ -370,7 +370,10 @@ mod app_definition_test {
         let fields = with(mapped(&json!([])), json!({ "healthChecks": [{}] }));
         refused(fields, "/healthChecks(0)/portIndex");
         let fields = with(mapped(&json!([])), json!({ "healthChecks": [{ "port": 8080 }] }));
-        assert!(read(fields)["healthChecks"][0].get("portIndex").is_none(), "a check with a port number needs no index");
+        assert!(
+            read(fields)["healthChecks"][0].get("portIndex").is_none(),
+            "a check with a port number needs no index"
+        );
     }
 
     /// Differs: A health check that needs a port is rejected if the app has none. Marathon accepts it, and it then

@@ -76,7 +76,11 @@ fn rejects_invalid_requests() {
         ),
         ("no image", container(json!({ "docker": {} })), 422),
         ("an empty image", container(json!({ "docker": { "image": "" } })), 422),
-        ("residency without a persistent volume", app(json!({ "residency": { "taskLostBehavior": "WAIT_FOREVER" } })), 422),
+        (
+            "residency without a persistent volume",
+            app(json!({ "residency": { "taskLostBehavior": "WAIT_FOREVER" } })),
+            422,
+        ),
         ("an unknown secret", app(json!({ "secrets": { "a": { "source": "b" } } })), 422),
         ("a NUL in a string", app(json!({ "labels": { "a": "\u{0}" } })), 422),
     ];
@@ -117,7 +121,10 @@ fn rejects_invalid_requests() {
         ("not HTTP", &b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03"[..]),
         ("a malformed request line", b"GET\r\n\r\n"),
         ("a negative length", b"POST /v2/apps HTTP/1.1\r\nhost: x\r\ncontent-length: -5\r\n\r\n{}"),
-        ("conflicting lengths", b"POST /v2/apps HTTP/1.1\r\nhost: x\r\ncontent-length: 2\r\ncontent-length: 3\r\n\r\n{}"),
+        (
+            "conflicting lengths",
+            b"POST /v2/apps HTTP/1.1\r\nhost: x\r\ncontent-length: 2\r\ncontent-length: 3\r\n\r\n{}",
+        ),
         ("a truncated body", b"POST /v2/apps HTTP/1.1\r\nhost: x\r\ncontent-length: 100\r\n\r\n{\"id\""),
     ] {
         raw(&cluster, what, bytes);

@@ -17,7 +17,8 @@ pub(crate) fn sources() -> PathBuf {
 
 /// Returns whether `make ui` has installed the test dependencies.
 pub(crate) fn is_set_up() -> bool {
-    sources().join("node_modules/playwright-core").exists() || skip("the web UI's packages are not installed: run make ui")
+    sources().join("node_modules/playwright-core").exists()
+        || skip("the web UI's packages are not installed: run make ui")
 }
 
 /// Starts a server that includes the web UI, or returns `None` if the test has to be skipped.

@@ -20,7 +20,11 @@ fn container_has_app_limits_labels_and_env() {
     assert_eq!(host["Memory"], 32 << 20);
     assert!(host["PidsLimit"].as_i64().is_some_and(|it| it > 0), "{}", host["PidsLimit"]);
     assert!(host["CpuShares"].as_i64() > Some(0) || host["NanoCpus"].as_i64() > Some(0), "{host}");
-    assert_eq!(host["LogConfig"], docker::own_log_config(), "the daemon's default log driver applies, with a size limit");
+    assert_eq!(
+        host["LogConfig"],
+        docker::own_log_config(),
+        "the daemon's default log driver applies, with a size limit"
+    );
     let labels = &container["Config"]["Labels"];
     for (label, expect) in [("cluster", dev.id()), ("app", "/pay/web"), ("instance", task.instance())] {
         assert_eq!(labels[format!("ekiden.{label}")], expect, "{labels}");

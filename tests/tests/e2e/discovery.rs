@@ -141,7 +141,11 @@ fn follows(consul: &Consul, cluster: &Cluster, n: usize) -> Duration {
     let what = format!("DNS lists the {n} healthy instances");
     let look = || {
         let (named, healthy) = (consul.srv(SERVICE), names(&cluster.tasks(APP)));
-        if named.len() == n && named == healthy { Ok(()) } else { Err(format!("{named:?}, but the healthy ones are {healthy:?}")) }
+        if named.len() == n && named == healthy {
+            Ok(())
+        } else {
+            Err(format!("{named:?}, but the healthy ones are {healthy:?}"))
+        }
     };
     timed(&what, FOLLOWS, look).1
 }

@@ -70,7 +70,11 @@ fn logs_are_merged_through_any_server_and_outlive_containers() {
     for (n, line) in told.iter().enumerate() {
         assert!(line.starts_with(&format!("GET /hello-{n} ")), "{told:?}");
     }
-    assert_eq!(lines(&other, &["/logs", "--grep", "hello-", "--tail", "2", "--no-names"]), told[4..], "logs of the group");
+    assert_eq!(
+        lines(&other, &["/logs", "--grep", "hello-", "--tail", "2", "--no-names"]),
+        told[4..],
+        "logs of the group"
+    );
     let one = lines(&other, &["--instance", &tasks[0].id, "--grep", "hello-", "--no-names"]);
     assert_eq!(one, [&told[0][..], &told[2], &told[4]]);
     assert!(!lines(&other, &[APP, "--grep", "hello-", "--invert"]).iter().any(|it| it.contains("hello-")));

@@ -35,7 +35,8 @@ fn slower_image_fails_and_equal_image_passes() {
     });
     assert_eq!((equal.code, busy.code), (0, 7), "{equal:#?}\n{busy:#?}");
     let version = cluster.app("/pay/api")["version"].as_str().expect("a version").to_owned();
-    let costs = busy.out.lines().find(|it| it.starts_with("pay/api,cpu-per-request,s,")).expect("a cpu-per-request row");
+    let costs =
+        busy.out.lines().find(|it| it.starts_with("pay/api,cpu-per-request,s,")).expect("a cpu-per-request row");
     assert!(costs.contains(&version) && costs.ends_with(",3,2,fail"), "{costs}");
     for metric in ["memory-p95", "network-per-request", "latency-p99", "start-time"] {
         let row = equal.out.lines().find(|it| it.starts_with(&format!("pay/api,{metric},"))).expect(metric);

@@ -20,7 +20,8 @@ fn reaches(cluster: &Cluster, consul: &Consul, app: &str, variable: &str) -> Str
     let env = http::get(cluster.settled(app, 1)[0].address(), "/env").expect("the instance responds").json();
     let told = env[variable].as_str().unwrap_or_default().to_owned();
     let (host, port) = told.rsplit_once(':').unwrap_or_else(|| panic!("{app} has the unexpected address '{told}'"));
-    let service = host.strip_suffix(".service.consul").unwrap_or_else(|| panic!("{app} has the unexpected address '{told}'"));
+    let service =
+        host.strip_suffix(".service.consul").unwrap_or_else(|| panic!("{app} has the unexpected address '{told}'"));
     let found = eventually("Consul lists the service", seconds(10), || match consul.srv(service).pop_first() {
         Some((host, found)) if found.to_string() == port => Ok((host, found)),
         other => Err(format!("{told}: {other:?}")),

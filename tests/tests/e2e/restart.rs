@@ -73,7 +73,10 @@ fn rejects_second_process_on_data_dir() {
     let (status, said) = dev.start_second();
     assert!(!status.success(), "{status}: {said}");
     let dir = dev.scratch.path("data").display().to_string();
-    assert!(said.contains(&dir) && said.contains("another process"), "the error names the directory and the cause: {said}");
+    assert!(
+        said.contains(&dir) && said.contains("another process"),
+        "the error names the directory and the cause: {said}"
+    );
     let app = with(web("/web", 0), json!({ "healthChecks": null }));
     dev.cluster().post("/v2/apps", &app);
 }

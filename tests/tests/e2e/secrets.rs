@@ -138,7 +138,11 @@ fn secret_reaches_container_and_leaks_nowhere() {
     let typed = processes.filter(|it| std::fs::read(it.path().join("cmdline")).is_ok_and(|it| has(&it, &forms)));
     assert_eq!(typed.count(), 0, "no command line contains the value");
     assert_eq!(found(&scratch, &forms), [] as [PathBuf; 0]);
-    assert_eq!(found(Path::new("/run/ekiden"), &forms), [] as [PathBuf; 0], "no copy remains on the host once the container runs");
+    assert_eq!(
+        found(Path::new("/run/ekiden"), &forms),
+        [] as [PathBuf; 0],
+        "no copy remains on the host once the container runs"
+    );
 
     // Check again after the state is written to disk and reloaded.
     assert!(dev.terminate().success());

@@ -34,10 +34,16 @@ fn open_breaker_blocks_replacement_until_forced() {
 
     let forced = verb(&cluster, &["breaker", "force"]);
     assert!(forced.code == 0 && forced.err.contains("given up: node-2, node-3, node-4"), "{forced:?}");
-    eventually("the instances are replaced on the remaining node", seconds(40), || if n_alive() == 4 { Ok(()) } else { Err(n_alive()) });
+    eventually("the instances are replaced on the remaining node", seconds(40), || {
+        if n_alive() == 4 { Ok(()) } else { Err(n_alive()) }
+    });
     eventually("the breaker is closed", seconds(10), || match breaker() {
         it if it["open"] == false => Ok(()),
         it => Err(it),
     });
-    assert_eq!(verb(&cluster, &["node", "forget", "node-4", "--yes"]).code, 0, "the node can be removed like any lost node");
+    assert_eq!(
+        verb(&cluster, &["node", "forget", "node-4", "--yes"]).code,
+        0,
+        "the node can be removed like any lost node"
+    );
 }

@@ -77,8 +77,18 @@ fn failed_deployment_prints_diagnostics() {
     cluster.deploy(&web("/web", 1));
     for (fields, rolls_back, code, evidence) in [
         (json!({ "args": ["--never-healthy"] }), "true", 5, "last health check: answered 503 Service Unavailable: "),
-        (json!({ "args": ["--never-healthy", "--exit-after-ms", "20"] }), "true", 5, "exiting after 20ms, as requested\n"),
-        (json!({ "args": ["--never-healthy", "--exit-after-ms", "20"] }), "false", 3, "exiting after 20ms, as requested\n"),
+        (
+            json!({ "args": ["--never-healthy", "--exit-after-ms", "20"] }),
+            "true",
+            5,
+            "exiting after 20ms, as requested\n",
+        ),
+        (
+            json!({ "args": ["--never-healthy", "--exit-after-ms", "20"] }),
+            "false",
+            3,
+            "exiting after 20ms, as requested\n",
+        ),
     ] {
         let labels = json!({ "EKIDEN_DEPLOYMENT_DEADLINE": "8", "EKIDEN_DEPLOYMENT_ROLLBACK": rolls_back });
         let app = with(with(web("/web", 1), fields), json!({ "labels": labels }));

@@ -62,7 +62,10 @@ fn servers_and_agents_report_resource_usage() {
     let top = verb(&other, &["top", "/watch"]);
     let short = tasks[0].id.rsplit('-').next().expect("an id");
     let first = top.out.lines().nth(1).unwrap_or_default();
-    assert!(top.code == 0 && first.contains(short) && first.contains("/64M"), "the busiest instance is listed first: {top:?}");
+    assert!(
+        top.code == 0 && first.contains(short) && first.contains("/64M"),
+        "the busiest instance is listed first: {top:?}"
+    );
     for (args, expect) in [(&["top"][..], APP), (&["top", "--nodes"], "node-second")] {
         let told = verb(&leading, args);
         assert!(told.code == 0 && told.out.contains(expect), "{told:?}");

@@ -32,8 +32,7 @@ fn shop() -> Value {
 
 fn git(dir: &Path, args: &[&str]) {
     let who = ["-c", "user.name=Ada", "-c", "user.email=ada@example.com", "-c", "init.defaultBranch=main"];
-    let done =
-        std::process::Command::new("git").arg("-C").arg(dir).args(who).args(args).output().expect("run git");
+    let done = std::process::Command::new("git").arg("-C").arg(dir).args(who).args(args).output().expect("run git");
     assert!(done.status.success(), "{args:?}: {done:?}");
 }
 

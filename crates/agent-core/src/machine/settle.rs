@@ -49,7 +49,8 @@ impl Way<'_> {
     /// Builds the probe for a health check, or returns why the check cannot run.
     fn probe(&self, spec: &AppSpec, check: &HealthCheck, host_ports: &[u16]) -> Result<Probe, String> {
         let target = if check.ipv6 {
-            let ipv6 = self.own_ipv6().ok_or("the instance has no IPv6 address: its Docker network does not assign one")?;
+            let ipv6 =
+                self.own_ipv6().ok_or("the instance has no IPv6 address: its Docker network does not assign one")?;
             own_port(spec, check, host_ports).map(|port| (ipv6.to_owned(), port))
         } else {
             spec.check_port(check, host_ports).and_then(|it| self.to(it))

@@ -207,7 +207,11 @@ fn stays_registered_while_new_checks_are_on_trial() {
         assert_eq!(tell(&mut desk, input), None);
         let n = u32::from(is_checked);
         if !known {
-            assert_eq!(tell(&mut desk, probed(n, Outcome::Refused("refused".into()))), None, "the new check is only on trial");
+            assert_eq!(
+                tell(&mut desk, probed(n, Outcome::Refused("refused".into()))),
+                None,
+                "the new check is only on trial"
+            );
             let passes = report_of(&mut desk, probed(n, Outcome::Success));
             assert_eq!(passes.map(|it| (it.judged_by, it.trial)), Some((POLICY, None)));
         }

@@ -125,7 +125,10 @@ impl World {
                 for Observation { instance, seen, .. } in observations {
                     match seen {
                         Seen::Removed => {
-                            assert!(self.orders[&instance].stop, "reported as removed without a stop assignment, seed {seed}");
+                            assert!(
+                                self.orders[&instance].stop,
+                                "reported as removed without a stop assignment, seed {seed}"
+                            );
                             assert_eq!(self.at(instance), Container::Absent, "reported removed too early, seed {seed}");
                             self.removed.push(instance);
                         }

@@ -146,7 +146,11 @@ mod tests {
         assert_eq!(found("busybox"), Some((text("hub"), text("x"), None)));
         assert_eq!(found("other:5000/a"), Some((None, None, text("token"))));
         assert_eq!(found("unknown.example/a"), None);
-        assert_eq!(with(Some(&own), "other:5000/a"), Some((text("own"), text("y"), None)), "the app's credentials take precedence");
+        assert_eq!(
+            with(Some(&own), "other:5000/a"),
+            Some((text("own"), text("y"), None)),
+            "the app's credentials take precedence"
+        );
         assert_eq!(with(Some(&own), "busybox"), found("busybox"));
         assert_eq!(with(Some(&Clear::new(*b"no JSON")), "busybox"), found("busybox"));
         assert_eq!(credentials(None, Some(&dir.path().join("none")), "busybox"), None);

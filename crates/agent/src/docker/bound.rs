@@ -235,10 +235,12 @@ pub(super) async fn engine_sees_mounts(host: &str) -> Result<(), String> {
     // For other addresses, assume that a local daemon is in the namespace of PID 1.
     let engine = engine.unwrap_or(1).to_string();
     match (namespace("self"), namespace(&engine)) {
-        (Ok(own), Ok(engine)) if own != engine => Err("the agent runs in its own mount namespace (as with systemd's Protect* and Private* settings), so \
+        (Ok(own), Ok(engine)) if own != engine => {
+            Err("the agent runs in its own mount namespace (as with systemd's Protect* and Private* settings), so \
                  Docker cannot see its mounts: install ekiden-agent-volumes.conf (from \
                  /usr/share/doc/ekiden/examples or deploy/systemd) as its header describes"
-            .to_owned()),
+                .to_owned())
+        }
         _ => Ok(()),
     }
 }

@@ -127,7 +127,11 @@ mod tests {
         assert_eq!(heard.means(event("b", "oom", &[])), None, "the exit event follows");
         assert_eq!(heard.means(event("b", "die", &[("exitCode", "137")])), died(137, true));
         assert_eq!(heard.means(event("c", "kill", &[("signal", "9")])), None);
-        assert_eq!(heard.means(event("c", "die", &[("exitCode", "137")])), died(137, false), "the OOM event applies to one container only");
+        assert_eq!(
+            heard.means(event("c", "die", &[("exitCode", "137")])),
+            died(137, false),
+            "the OOM event applies to one container only"
+        );
         for id in ["a", "b", "c"] {
             heard.means(event(id, "destroy", &[]));
         }

@@ -120,8 +120,7 @@ impl Docker {
             self.inner.inside.lock().left.remove(&key);
         }
         if self.inner.inside.has_no_room(instance) {
-            let message =
-                format!("the command was not run: {UNREAPED_MAX} zombie processes remain; {UNREAPED}");
+            let message = format!("the command was not run: {UNREAPED_MAX} zombie processes remain; {UNREAPED}");
             return Outcome::Failure(message);
         }
         let marked = self.inner.inside.mark();

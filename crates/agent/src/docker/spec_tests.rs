@@ -291,7 +291,10 @@ fn sets_marathon_env_and_user_values_override() {
     assert_eq!(made["ExposedPorts"], json!({"1026/tcp": {}, "1025/tcp": {}, "31001/tcp": {}, "1027/tcp": {}}));
     spec.run.network = Network::Host;
     let made = self::made(spec, &[31_001, 31_002]).unwrap();
-    assert!(made["Env"].as_array().unwrap().contains(&json!("PORT_10000=31002")), "named after the port definition's number");
+    assert!(
+        made["Env"].as_array().unwrap().contains(&json!("PORT_10000=31002")),
+        "named after the port definition's number"
+    );
 }
 
 #[test]

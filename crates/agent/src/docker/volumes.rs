@@ -25,9 +25,7 @@ pub enum VolumeError {
         path: String,
     },
     /// The path is outside the allowed directories.
-    #[error(
-        "volume '{path}' is not under a directory that this node allows (the agent's volumes_allowed: {allowed})"
-    )]
+    #[error("volume '{path}' is not under a directory that this node allows (the agent's volumes_allowed: {allowed})")]
     NotAllowed {
         /// The resolved path.
         path: String,

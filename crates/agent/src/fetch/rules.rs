@@ -48,8 +48,10 @@ pub(crate) enum Error {
     Malformed { uri: String, problem: &'static str },
     #[error("{uri} is not allowed on this node (the agent's [fetch] uris: {allowed})")]
     Uri { uri: String, allowed: String },
-    #[error("{uri} resolves to {address}, which this node may not fetch from (the agent's [fetch] allowed_networks: \
-             {reach:?})")]
+    #[error(
+        "{uri} resolves to {address}, which this node may not fetch from (the agent's [fetch] allowed_networks: \
+             {reach:?})"
+    )]
     Address { uri: String, address: IpAddr, reach: Reach },
     #[error("{uri} resolves to {address}, which this node may not fetch from: it is a cloud metadata service")]
     Metadata { uri: String, address: IpAddr },

@@ -152,7 +152,11 @@ async fn fetches_names_and_caches_files() {
     let kept = Fetch { cache: true, ..fetch(&uri("/data")) };
     desk.fetch(std::slice::from_ref(&kept)).await.unwrap();
     desk.fetch(std::slice::from_ref(&kept)).await.unwrap();
-    assert_eq!((*asked.borrow(), desk.text("data").as_str()), (before + 1, "data"), "the second fetch is served from the cache");
+    assert_eq!(
+        (*asked.borrow(), desk.text("data").as_str()),
+        (before + 1, "data"),
+        "the second fetch is served from the cache"
+    );
     let left: Vec<_> = std::fs::read_dir(desk.sandbox.parent().unwrap()).unwrap().collect();
     assert_eq!(left.len(), 1, "no partial download remains: {left:?}");
 }

@@ -162,9 +162,10 @@ impl Telling<'_> {
             }
             found.sort_by_cached_key(|it| std::cmp::Reverse(modified(it)));
             for it in found.drain(CONTAINERS_MAX.min(found.len())..) {
-                let reason =
-                    format!("only the {CONTAINERS_MAX} most recently active containers are read at once: specify an \
-                         instance");
+                let reason = format!(
+                    "only the {CONTAINERS_MAX} most recently active containers are read at once: specify an \
+                         instance"
+                );
                 self.skipped.push(LogSkipped { source: it.source, lines: None, reason });
             }
         }

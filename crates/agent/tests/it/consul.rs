@@ -138,7 +138,11 @@ async fn registers_updates_and_deregisters() {
         meta,
     };
     registry.register(&ours).await.unwrap();
-    assert_eq!(entries(&registry).await, [ours.clone(), foreign()], "a registration round-trips, including its address");
+    assert_eq!(
+        entries(&registry).await,
+        [ours.clone(), foreign()],
+        "a registration round-trips, including its address"
+    );
     let changed = Service { tags: vec![], port: 0, ..ours };
     registry.register(&changed).await.unwrap();
     assert_eq!(entries(&registry).await, [changed.clone(), foreign()]);
@@ -191,7 +195,10 @@ async fn registers_only_healthy_instances() {
     let left = wait_for_entries(&registry, 2).await;
     println!("deregistered {:?} after the stop command", stopped.elapsed());
     assert!(!left.iter().any(|it| it.id == first.instance.to_string()));
-    assert!(scheduler.containers().iter().filter(|it| it.ends_with("running")).count() == 3, "the container is still running");
+    assert!(
+        scheduler.containers().iter().filter(|it| it.ends_with("running")).count() == 3,
+        "the container is still running"
+    );
     wait_for("removal", || scheduler.is_removed(first.instance)).await;
 
     // After Consul loses its data, healthy instances are registered again.

@@ -354,7 +354,11 @@ async fn applies_only_allowed_docker_options() {
         docker(&["inspect", "--format", what, &container_of(instance)]).1.trim().to_owned()
     };
     let (_, own) = docker(&["info", "--format", "{{.LoggingDriver}}"]);
-    assert_eq!(inspect("{{.HostConfig.LogConfig.Type}}", plain.instance), own.trim(), "Docker's default log driver is used");
+    assert_eq!(
+        inspect("{{.HostConfig.LogConfig.Type}}", plain.instance),
+        own.trim(),
+        "Docker's default log driver is used"
+    );
     assert_eq!(
         inspect("{{json .HostConfig.LogConfig}}", set.instance),
         r#"{"Type":"local","Config":{"max-size":"1m"}}"#

@@ -67,7 +67,7 @@ pub(crate) fn apps_below<'a>(state: &'a State, group: &str) -> impl Iterator<Ite
     live_apps(state).filter(move |it| it.id.as_str().starts_with(&prefix))
 }
 
-/// What is asked for beside the definitions. Unknown words are passed over, as Marathon does.
+/// Parses the `embed` parameters. Unknown values are ignored, as in Marathon.
 fn embed(query: &Query) -> Embed {
     let words = query.all("embed");
     embed_of(words.map(|it| ["group.apps.", "apps.", "app."].iter().find_map(|of| it.strip_prefix(of)).unwrap_or(it)))

@@ -29,13 +29,16 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
     });
     let since = given.first("since").map(|text| {
         let at = moment_ns(text, api.control.now().0.saturating_mul(1_000_000));
-        at.map_or_else(|| {
-            wrong.push(format!(
-                "parameter 'since' must be a timestamp such as 2026-11-28T12:00:00Z or a duration such as 10m; got \
+        at.map_or_else(
+            || {
+                wrong.push(format!(
+                    "parameter 'since' must be a timestamp such as 2026-11-28T12:00:00Z or a duration such as 10m; got \
                  '{text}'"
-            ));
-            String::new()
-        }, |it| time::print(Timestamp(it / 1_000_000)))
+                ));
+                String::new()
+            },
+            |it| time::print(Timestamp(it / 1_000_000)),
+        )
     });
     if !wrong.is_empty() {
         return Err(Error::Argument(wrong.join("; ")));
@@ -81,8 +84,10 @@ async fn own(api: &Api, tail: usize, is_wanted: impl Fn(&v3::AuditEntry) -> bool
     let read = tokio::task::spawn_blocking(move || audit.last(tail, is_wanted)).await;
     let (entries, broken) = read.unwrap_or_default();
     let problems = broken.map(|at| {
-        format!("the audit log of {member} was altered: a line before {at} was changed, removed or inserted in \
-                 audit.0.ndjson or a rotated file")
+        format!(
+            "the audit log of {member} was altered: a line before {at} was changed, removed or inserted in \
+                 audit.0.ndjson or a rotated file"
+        )
     });
     v3::Audit { entries: entries.into(), problems: problems.into_iter().collect() }
 }

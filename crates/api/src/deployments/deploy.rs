@@ -207,8 +207,7 @@ fn once(request: &Request, body: &Map<String, Value>) -> Result<Option<Once>, Er
     let text = value.to_str().unwrap_or_default().trim();
     let key = text.strip_prefix('"').and_then(|it| it.strip_suffix('"')).unwrap_or(text);
     if key.is_empty() || key.len() > KEY_MAX {
-        let why =
-            format!("Idempotency-Key must be a unique string of 1 to {KEY_MAX} printable characters");
+        let why = format!("Idempotency-Key must be a unique string of 1 to {KEY_MAX} printable characters");
         return Err(Error::Argument(why));
     }
     let mut content = Sha256::new();

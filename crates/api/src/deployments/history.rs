@@ -37,7 +37,8 @@ impl Api {
         for it in
             state.deployments().filter(|it| it.ended_at.is_some_and(|it| it.0 <= settled) && !known.contains(&it.id))
         {
-            lines += &serde_json::to_string(&to_wire::deployment_report(&state, it, now)).expect("wire types serialize");
+            lines +=
+                &serde_json::to_string(&to_wire::deployment_report(&state, it, now)).expect("wire types serialize");
             lines.push('\n');
             ids.push(it.id);
         }

@@ -44,9 +44,7 @@ fn outdated(state: &State, id: &str) -> Vec<v3::Violation> {
     let secrets = app.current.spec.run.secrets.values().filter(|it| state.outdated(app, it).is_some());
     let told = secrets.map(|it| v3::Violation {
         path: id.to_owned(),
-        message: format!(
-            "still uses an old value of the secret '{it}'; run `ekiden app restart {id}` to update it"
-        ),
+        message: format!("still uses an old value of the secret '{it}'; run `ekiden app restart {id}` to update it"),
     });
     told.collect()
 }

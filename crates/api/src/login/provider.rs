@@ -292,7 +292,9 @@ impl Provider {
             DiscoveryError::Response(status, ..) if status.is_server_error() => {
                 self.away(&format!("it responded with {status}"))
             }
-            DiscoveryError::Validation(why) => self.unfit(&format!("`issuer` does not match its discovery document: {why}")),
+            DiscoveryError::Validation(why) => {
+                self.unfit(&format!("`issuer` does not match its discovery document: {why}"))
+            }
             other => self.unfit(&other),
         })?;
         *self.known.lock().unwrap_or_else(PoisonError::into_inner) = Some((Instant::now(), metadata.clone()));
@@ -321,12 +323,10 @@ impl Provider {
         };
         let name = &self.login.name;
         match answer.error().to_string().as_str() {
-            "invalid_client" | "unauthorized_client" => self.unfit(&format!(
-                "it rejected `client_id` or the client secret: {answer}"
-            )),
-            "access_denied" | "authorization_declined" => {
-                Fault::Unfinished(format!("{name} denied access: {answer}"))
+            "invalid_client" | "unauthorized_client" => {
+                self.unfit(&format!("it rejected `client_id` or the client secret: {answer}"))
             }
+            "access_denied" | "authorization_declined" => Fault::Unfinished(format!("{name} denied access: {answer}")),
             "expired_token" | "invalid_grant" | "bad_verification_code" => {
                 Fault::Unfinished(format!("the login has expired or is unknown to {name}; log in again ({answer})"))
             }
@@ -375,8 +375,7 @@ fn derived(what: &str, secret: &str) -> String {
 }
 
 fn address(page: String) -> Result<RedirectUrl, Fault> {
-    let unusable =
-        |_| Fault::Unfinished("the address of this page is not a valid redirect URL".to_owned());
+    let unusable = |_| Fault::Unfinished("the address of this page is not a valid redirect URL".to_owned());
     RedirectUrl::new(page).map_err(unusable)
 }
 

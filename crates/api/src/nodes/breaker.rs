@@ -15,10 +15,14 @@ pub(crate) async fn force(api: &Api, request: &Request) -> Result<Response, Erro
     let silent = api.control.held().map(|it| it.silent).unwrap_or_default();
     let named: Vec<NodeId> = request.query.all("node").map(NodeId::new).collect();
     if let Some(other) = named.iter().find(|it| !silent.contains(it)) {
-        return Err(Error::NotHeld(format!("node '{other}' is not one of the unresponsive nodes that the breaker protects")));
+        return Err(Error::NotHeld(format!(
+            "node '{other}' is not one of the unresponsive nodes that the breaker protects"
+        )));
     }
     if silent.is_empty() {
-        return Err(Error::NotHeld("the breaker is closed: unresponsive nodes are marked lost automatically".to_owned()));
+        return Err(Error::NotHeld(
+            "the breaker is closed: unresponsive nodes are marked lost automatically".to_owned(),
+        ));
     }
     let meant = if named.is_empty() { silent } else { named };
     let mut nodes = Vec::new();

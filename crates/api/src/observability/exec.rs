@@ -78,7 +78,11 @@ pub(crate) async fn run(api: &Api, request: &Request) -> Result<Response, Error>
     match first {
         Some(FromExec::Started) => {}
         Some(FromExec::Failed { reason }) => return Err(Error::NotRun(reason)),
-        _ => return Err(Error::NotRun(format!("the agent on {node} closed the connection: it may be too old to support exec"))),
+        _ => {
+            return Err(Error::NotRun(format!(
+                "the agent on {node} closed the connection: it may be too old to support exec"
+            )));
+        }
     }
     let (shutdown, unknown) = (api.shutdown.clone(), api.until_unknown(&request.visitor));
     tokio::spawn(async move {
@@ -110,7 +114,9 @@ fn principal(request: &Request) -> Result<Principal, Error> {
     match request.query.first("as").filter(|it| is_unnamed && !it.is_empty()) {
         None => Ok(asks),
         Some(name) if Principal::is_name(name) => Ok(Principal::named(request.peer.clone(), name)),
-        Some(_) => Err(Error::Argument("parameter 'as' must be a valid user name, as in the 'Ekiden-User' header".to_owned())),
+        Some(_) => {
+            Err(Error::Argument("parameter 'as' must be a valid user name, as in the 'Ekiden-User' header".to_owned()))
+        }
     }
 }
 

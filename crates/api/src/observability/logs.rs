@@ -61,9 +61,7 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
         }
     };
     if gzip && query.follow {
-        return Err(Error::Argument(
-            "parameter 'download=gz' cannot be combined with 'follow'".to_owned(),
-        ));
+        return Err(Error::Argument("parameter 'download=gz' cannot be combined with 'follow'".to_owned()));
     }
     // Followers count toward the event subscriber limit.
     let seated = query.follow.then(|| api.readers.sit(request.address, request.connection.clone())).transpose()?;

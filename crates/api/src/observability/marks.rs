@@ -61,7 +61,11 @@ impl Api {
                         },
                     };
                     if let (Some(why), false) = (&failure, is_failing) {
-                        tracing::warn!(url = grafana.url, why, "cannot post annotations to Grafana; not logged again until a post succeeds");
+                        tracing::warn!(
+                            url = grafana.url,
+                            why,
+                            "cannot post annotations to Grafana; not logged again until a post succeeds"
+                        );
                     }
                     is_failing = failure.is_some();
                 }

@@ -31,9 +31,7 @@ const HTTP_PORT: u16 = 80;
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Refused {
     /// The URL is invalid or unsupported.
-    #[error(
-        "parameter 'callbackUrl' must be an http URL such as http://hooks.example:8080/events; got '{0}'"
-    )]
+    #[error("parameter 'callbackUrl' must be an http URL such as http://hooks.example:8080/events; got '{0}'")]
     NoUrl(String),
     /// The host is not in the allowlist.
     #[error(

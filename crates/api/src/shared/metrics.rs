@@ -34,9 +34,8 @@ impl HttpMetrics {
     ///
     /// Fails if they are already registered.
     pub fn register(registry: &Registry) -> Result<Self, prometheus::Error> {
-        let latency =
-            HistogramOpts::new("ekiden_http_request_duration_seconds", "API request latency.")
-                .buckets(LATENCY_BOUNDS.to_vec());
+        let latency = HistogramOpts::new("ekiden_http_request_duration_seconds", "API request latency.")
+            .buckets(LATENCY_BOUNDS.to_vec());
         let metrics = Self {
             registry: registry.clone(),
             latency: HistogramVec::new(latency, &["route", "method", "status"])?,
@@ -195,8 +194,7 @@ fn flow(state: &State) -> prometheus::Result<Vec<GaugeVec>> {
     let gauge = |name: &str, help: &str, labels: &[&str]| GaugeVec::new(Opts::new(name, help), labels);
     let help = "Time from a commit until its release reached an environment, over the retained releases.";
     let took = gauge("ekiden_release_seconds", help, &["to", "quantile"])?;
-    let deployments =
-        gauge("ekiden_flow_deployments", "Retained deployments by result.", &["result"])?;
+    let deployments = gauge("ekiden_flow_deployments", "Retained deployments by result.", &["result"])?;
     let flow = cluster::flow::flow(state, Timestamp(0), None);
     let mut all: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
     for it in &flow.arrived {

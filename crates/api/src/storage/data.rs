@@ -111,7 +111,9 @@ pub(crate) async fn take(api: &Api, request: &Request) -> Result<Response, Error
 pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Error> {
     let taken = request.query.first("taken").and_then(|it| it.parse().ok());
     let taken = taken.ok_or_else(|| {
-        Error::Argument("parameter 'taken' must be the snapshot's timestamp, such as 2026-12-24T13:05:00.000Z".to_owned())
+        Error::Argument(
+            "parameter 'taken' must be the snapshot's timestamp, such as 2026-12-24T13:05:00.000Z".to_owned(),
+        )
     })?;
     let name = SnapshotName { name: path_of(request)?, taken: Some(taken) };
     for (node, answer) in everywhere(api, &DataQuery::Remove(name.clone())).await {

@@ -28,7 +28,11 @@ async fn rebalance_moves_instances_as_planned() {
     let order = json!({ "instances": [first["instance"]] });
     let begun = world.ask("POST /v3/rebalance", order.clone()).await.json();
     assert_eq!(begun, json!({ "moving": 1, "moves": [], "stays": [] }));
-    assert_eq!(world.ask("GET /v3/rebalance", Value::Null).await.json(), begun, "no new moves while one is in progress");
+    assert_eq!(
+        world.ask("GET /v3/rebalance", Value::Null).await.json(),
+        begun,
+        "no new moves while one is in progress"
+    );
     for _ in 0..2 {
         assert_eq!(world.ask("DELETE /v3/rebalance", Value::Null).await.status, 204);
     }

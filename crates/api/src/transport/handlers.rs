@@ -136,7 +136,7 @@ pub(crate) fn app_of<'a>(state: &'a State, id: &AppId) -> Result<&'a ::cluster::
     state.live_app(id).map(AsRef::as_ref).filter(|it| is_seen(it)).ok_or_else(|| Error::no_app(id))
 }
 
-/// Whether users see it as an app.
+/// Returns whether `app` appears in the app API.
 pub(crate) fn is_seen(app: &::cluster::App) -> bool {
     !app.removing && app.current.spec.run.pod.is_none()
 }

@@ -139,7 +139,9 @@ impl Proxy {
                 Error::LeaderGone("Connection to leader refused.")
             } else {
                 tracing::debug!(%error, leader, "cannot forward request");
-                Error::LeaderGone("The leader closed the connection. Check whether the change was applied before retrying.")
+                Error::LeaderGone(
+                    "The leader closed the connection. Check whether the change was applied before retrying.",
+                )
             }
         })?;
         if let (Some(client), StatusCode::SWITCHING_PROTOCOLS) = (request.upgrade, answer.status()) {

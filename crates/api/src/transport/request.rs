@@ -315,8 +315,12 @@ fn check_segment(segment: &str) -> Result<(), Error> {
 }
 
 fn decode(text: &str) -> Result<Cow<'_, str>, Error> {
-    let malformed =
-        || Error::Bad("invalid URI encoding: '%' must be followed by two hexadecimal digits, and the result must be UTF-8".to_owned());
+    let malformed = || {
+        Error::Bad(
+            "invalid URI encoding: '%' must be followed by two hexadecimal digits, and the result must be UTF-8"
+                .to_owned(),
+        )
+    };
     let is_byte = |it: &str| it.as_bytes().get(..2).is_some_and(|it| it.iter().all(u8::is_ascii_hexdigit));
     if !text.split('%').skip(1).all(is_byte) {
         return Err(malformed());

@@ -28,9 +28,7 @@ pub(crate) fn claimed(headers: &HeaderMap) -> Result<String, Error> {
     };
     let name = percent_decode(claim).decode_utf8().ok().filter(|it| is_name(it));
     name.map(Cow::into_owned).ok_or_else(|| {
-        Error::Bad(format!(
-            "the 'Ekiden-User' header must be a user name of at most {CHARS_MAX} printable characters"
-        ))
+        Error::Bad(format!("the 'Ekiden-User' header must be a user name of at most {CHARS_MAX} printable characters"))
     })
 }
 
@@ -78,7 +76,7 @@ pub(crate) fn is_token(text: &str) -> bool {
         .is_some_and(|it| it.len() == 43 && it.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_".contains(&it)))
 }
 
-/// The token that a request has with it, in whichever form.
+/// Extracts the token from a request, in any supported form.
 pub(crate) fn credentials(headers: &HeaderMap) -> Option<String> {
     let text = |name: HeaderName| headers.get(name).and_then(|it| it.to_str().ok());
     if let Some(given) = text(header::AUTHORIZATION) {

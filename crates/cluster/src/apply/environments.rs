@@ -123,7 +123,9 @@ impl Changing<'_> {
             return Err(Rejected::PathIsApp { path: path.clone() });
         }
         if self.state.has_group(path) {
-            return no("it is an existing group, which would be deleted with the environment; choose another path".to_owned());
+            return no(
+                "it is an existing group, which would be deleted with the environment; choose another path".to_owned()
+            );
         }
         if let Some(base) = &terms.base {
             if !self.state.has_group(base) {

@@ -104,7 +104,10 @@ impl State {
             return Err(format!("no such app; {}", self.names_in(groups, of, changed)));
         };
         let Some((service, port)) = catalog::first_service(app) else {
-            return Err(format!("app '{}' is not registered in Consul, because its labels disable that or it has no host port", app.id));
+            return Err(format!(
+                "app '{}' is not registered in Consul, because its labels disable that or it has no host port",
+                app.id
+            ));
         };
         let host = format!("{service}.service.consul");
         match (part, port) {
@@ -133,7 +136,11 @@ impl State {
                 }
             }
         }
-        if names.is_empty() { "there are no other apps".to_owned() } else { format!("available apps: {}", names.join(", ")) }
+        if names.is_empty() {
+            "there are no other apps".to_owned()
+        } else {
+            format!("available apps: {}", names.join(", "))
+        }
     }
 
     /// Returns the groups to search for an app's services: its own and its ancestors, each followed by its counterpart

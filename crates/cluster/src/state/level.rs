@@ -104,7 +104,7 @@ pub(crate) const BLAMELESS: u32 = 10;
 /// Adds spare and retained volumes, and imports.
 pub(crate) const VOLUMES: u32 = 11;
 
-/// The level from which servers maintain release jobs, and block versions until the jobs that they need have succeeded.
+/// Servers maintain release jobs, and block versions until their jobs have succeeded.
 pub(crate) const JOB_GATES: u32 = 11;
 
 /// A deployment that only waits out `min_live` lets the next change proceed.

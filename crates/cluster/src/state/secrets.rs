@@ -10,7 +10,7 @@ use std::sync::Arc;
 /// Its value is a Docker `config.json`, as written by `docker login`.
 pub const REGISTRY_LOGIN: &str = "docker-config";
 
-/// What an instance is to be given of a secret.
+/// A secret to deliver to an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Due<'a> {
     /// The secret's name in the app definition.

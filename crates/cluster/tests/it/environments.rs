@@ -265,7 +265,11 @@ fn group_updates_and_restores_skip_environments() {
     let mut cluster = staging();
     let version = cluster.state.tree_versions().next_back().unwrap();
     up(&mut cluster, "/previews/pr-1", &[("pay/api", "api:pr-1")]).unwrap();
-    assert_eq!(cluster.state.tree_versions().next_back(), Some(version), "it adds no version to the group tree's history");
+    assert_eq!(
+        cluster.state.tree_versions().next_back(),
+        Some(version),
+        "it adds no version to the group tree's history"
+    );
     let preview = "/previews/pr-1/pay/api";
     cluster.ask(Command::RestoreGroup { group: PathId::root(), version, force: true }).unwrap();
     let empty = |it: &str| GroupUpdate { id: path(it), apps: Some(vec![]), groups: Some(vec![]), dependencies: None };
@@ -339,7 +343,11 @@ fn unknown_service_name_is_rejected_with_candidates() {
             (Ok(_), Ok(address)) => {
                 cluster.settle();
                 assert_eq!(told(&cluster, "/staging/pay/caller", "A"), format!("<{address}>"), "{name}");
-                assert_eq!(told(&cluster, "/staging/pay/caller", "B"), "${service.x", "an unterminated reference is literal text");
+                assert_eq!(
+                    told(&cluster, "/staging/pay/caller", "B"),
+                    "${service.x",
+                    "an unterminated reference is literal text"
+                );
             }
             (Err(refused), Err(why)) => assert!(refused.to_string().contains(why), "{name}: {refused}"),
             (other, _) => panic!("{name}: {other:?}"),
@@ -409,7 +417,11 @@ fn copy_does_not_conflict_with_its_original() {
     let labels = [("consul", "shop-pr-1-previews"), ("team", "pay")].map(text);
     assert_eq!(copy.policy.labels, labels.into());
     assert_eq!(copy.policy.health_checks[0].kind, HealthKind::Tcp { port: CheckPort::Index(0) });
-    assert_eq!(copy.policy.dependencies, ["/previews/pr-1/pay", "/db"].map(path), "the base's worker is already running");
+    assert_eq!(
+        copy.policy.dependencies,
+        ["/previews/pr-1/pay", "/db"].map(path),
+        "the base's worker is already running"
+    );
     assert_eq!((copy.instances, copy.run.ports[0].host_port), (1, WantedHostPort::AS_SERVICE));
     assert_eq!(copy.run.volumes, [external("shop-pr-1-previews"), host(VolumeMode::Ro)]);
     let env = [("CONSUL_SERVICE_NAME", "shop-pr-1-previews"), ("A", "1"), ("B", "3"), ("C", "4")];

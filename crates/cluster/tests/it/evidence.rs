@@ -51,7 +51,11 @@ fn crash_diagnostics_attach_to_app_and_deployment() {
         }
         tell(&mut cluster, new, ended(), "no such table").unwrap();
         assert_eq!(last_words(cluster.app("/web").last_failure.as_ref()).unwrap(), "no such table");
-        assert_eq!(tell(&mut cluster, new, ended(), "again").unwrap_err(), Rejected::Nothing, "a second report is ignored");
+        assert_eq!(
+            tell(&mut cluster, new, ended(), "again").unwrap_err(),
+            Rejected::Nothing,
+            "a second report is ignored"
+        );
         assert!(cluster.state.deployment(update).unwrap().failures.is_empty(), "the deployment may still succeed");
         cluster.wait(DEADLINE_MS + 1_000);
         let deployment = cluster.state.deployment(update).unwrap();

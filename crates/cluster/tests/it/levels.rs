@@ -31,7 +31,11 @@ fn pinned_server_holds_format_version() {
         cluster.ask(said.clone()).unwrap();
         said
     };
-    assert_eq!(says(&mut cluster, 1, true), Command::Announce { member: 1, level: LEVEL }, "a new cluster has no older format to pin");
+    assert_eq!(
+        says(&mut cluster, 1, true),
+        Command::Announce { member: 1, level: LEVEL },
+        "a new cluster has no older format to pin"
+    );
     cluster.ask(Command::Raise { level: LEVEL - 1 }).unwrap();
     says(&mut cluster, 2, true);
     says(&mut cluster, 3, false);

@@ -91,7 +91,11 @@ fn node_name_is_exclusive_and_new_agent_id_is_a_new_node() {
     let rebuilt = NodeDescription { agent: 4_711, ..node("n1", &[("rack", "a")]) };
     let taken = Rejected::NameTaken { node: name("n1") };
     assert_eq!(cluster.ask(Command::Register { node: rebuilt.clone() }), Err(taken.clone()));
-    assert_eq!(cluster.ask(Command::Register { node: called("n2", "n1") }), Err(taken.clone()), "a known node cannot take it either");
+    assert_eq!(
+        cluster.ask(Command::Register { node: called("n2", "n1") }),
+        Err(taken.clone()),
+        "a known node cannot take it either"
+    );
     cluster.ask(Command::Lose { node: name("n1") }).unwrap();
     cluster.ask(Command::Register { node: rebuilt }).unwrap();
     let new = cluster.state.node(&name("n1")).unwrap();
@@ -252,7 +256,11 @@ fn at_port_80() -> AppSpec {
 }
 
 fn why_it_waits(cluster: &Cluster) -> String {
-    explain::app(&cluster.state, cluster.app("/web"), Moment(cluster.now)).expect("the app is waiting").nodes.remove(0).2
+    explain::app(&cluster.state, cluster.app("/web"), Moment(cluster.now))
+        .expect("the app is waiting")
+        .nodes
+        .remove(0)
+        .2
 }
 
 #[test]

@@ -283,7 +283,11 @@ fn adopts_orphans_without_restarting_them() {
     let outlook = |returns, instances, stopped| Outlook { returns, instances, started: 0, stopped };
     let [first, second] = lost.wanted("/new")[..] else { panic!("expected two instances") };
     assert_eq!(after.adopt_those("/new", |it| it == second), Ok(outlook(true, 1, 0)));
-    assert_eq!(after.adopt_those("/new", |it| it == first), Ok(outlook(false, 2, 0)), "they can be adopted one at a time");
+    assert_eq!(
+        after.adopt_those("/new", |it| it == first),
+        Ok(outlook(false, 2, 0)),
+        "they can be adopted one at a time"
+    );
     assert_eq!(after.adopt("/scaled"), Ok(outlook(false, 3, 0)));
     // The cluster has meanwhile started the version from the backup.
     assert_eq!(after.adopt("/updated"), Ok(outlook(false, 1, 1)));

@@ -407,7 +407,10 @@ impl Remote {
     }
 
     fn hint(&self) -> String {
-        format!("is Ekiden running at {}? Select another cluster with --url, EKIDEN_URL or `ekiden context`", self.name())
+        format!(
+            "is Ekiden running at {}? Select another cluster with --url, EKIDEN_URL or `ekiden context`",
+            self.name()
+        )
     }
 }
 
@@ -494,7 +497,8 @@ fn server(typed: &str) -> Result<String> {
         _ => format!("https://{typed}"),
     };
     let wrong = |why: &str| {
-        Error::new(Kind::Usage, format!("`{typed}` is not a valid server URL: {why}")).hint("use https://host:port or host:port")
+        Error::new(Kind::Usage, format!("`{typed}` is not a valid server URL: {why}"))
+            .hint("use https://host:port or host:port")
     };
     let uri: Uri = url.parse().map_err(|err: hyper::http::uri::InvalidUri| wrong(&err.to_string()))?;
     match uri.scheme_str() {
@@ -503,7 +507,10 @@ fn server(typed: &str) -> Result<String> {
     }
     if uri.authority().is_some_and(|it| it.as_str().contains('@')) {
         // Do not echo the URL.
-        let err = Error::new(Kind::Usage, "a server URL must not contain a password, because other users can see the command line");
+        let err = Error::new(
+            Kind::Usage,
+            "a server URL must not contain a password, because other users can see the command line",
+        );
         return Err(err.hint("put the credentials in a file instead"));
     }
     if uri.host().is_none_or(str::is_empty) {
@@ -552,9 +559,8 @@ fn refusal(status: StatusCode, body: &[u8], retry_after: Option<&str>) -> Error 
 fn refused(status: StatusCode, answer: ErrorBody, retry_after: Option<&str>) -> Error {
     let what = if answer.message.is_empty() { format!("the server responded with {status}") } else { answer.message };
     let err = match status.as_u16() {
-        401 => Error::new(Kind::Denied, what).hint(
-            "run `ekiden login` if the cluster uses single sign-on, or pass a token with --token-file",
-        ),
+        401 => Error::new(Kind::Denied, what)
+            .hint("run `ekiden login` if the cluster uses single sign-on, or pass a token with --token-file"),
         403 => Error::new(Kind::Denied, what),
         404 => Error::new(Kind::NotFound, what),
         400 | 413 | 422 => Error::new(Kind::Invalid, what),
@@ -562,9 +568,7 @@ fn refused(status: StatusCode, answer: ErrorBody, retry_after: Option<&str>) -> 
         409 | 412 => Error::new(Kind::Locked, what),
         429 => Error::new(Kind::Temporary, what).hint(again(retry_after)),
         503 if retry_after.is_some() => Error::new(Kind::Temporary, what).hint(again(retry_after)),
-        502..=504 => {
-            Error::new(Kind::Unreachable, what).hint("the cluster has no leader; try again in a few seconds")
-        }
+        502..=504 => Error::new(Kind::Unreachable, what).hint("the cluster has no leader; try again in a few seconds"),
         _ => Error::new(Kind::Unexpected, what).detail(format!("status {status}")),
     };
     let err = answer.deployments.iter().fold(err, |err, it| err.detail(format!("deployment {}", it.id)));

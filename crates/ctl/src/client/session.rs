@@ -257,7 +257,12 @@ impl<'a> Session<'a> {
             let Some(now) = place.clone().filter(|_| began.elapsed() < patience) else { return Err(err) };
             let heartbeat = self.io.pace.heartbeat;
             if told.as_ref().is_none_or(|(it, at)| it.position != now.position || at.elapsed() >= heartbeat) {
-                let line = format!("{}  waiting: {}; position {} in the queue", text::clock(self.now_ms()), err.what, now.position);
+                let line = format!(
+                    "{}  waiting: {}; position {} in the queue",
+                    text::clock(self.now_ms()),
+                    err.what,
+                    now.position
+                );
                 if !self.quiet {
                     let _ = writeln!(self.aside.clone(), "{}", text::line(&line));
                 }

@@ -57,7 +57,8 @@ impl Stream {
         self.opened = true;
         let mut reader = Reader::default();
         while let Some(frame) = body.frame().await {
-            let frame = frame.map_err(|err| Error::new(Kind::Unreachable, format!("the stream was interrupted: {err}")))?;
+            let frame =
+                frame.map_err(|err| Error::new(Kind::Unreachable, format!("the stream was interrupted: {err}")))?;
             for event in frame.data_ref().map(|it| reader.take(it)).unwrap_or_default() {
                 if event.id.is_some() {
                     self.after.clone_from(&event.id);

@@ -100,9 +100,7 @@ fn in_words(error: &str) -> String {
         "error.expected.jsobject" => "expected a map",
         "error.expected.jsarray" => "expected a list",
         "error.path.missing" => "is required",
-        it if it.starts_with("Health check port indices") => {
-            "no such port; define one, as in `ports: { http: 8080 }`"
-        }
+        it if it.starts_with("Health check port indices") => "no such port; define one, as in `ports: { http: 8080 }`",
         other => other,
     }
     .to_owned()

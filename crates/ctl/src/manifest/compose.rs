@@ -260,7 +260,9 @@ fn top(root: &Node, log: &mut Log) {
                         "driver_opts" => {
                             log.left(it.at, "create the volume on each node first, with `docker volume create`");
                         }
-                        _ => log.differs(it.at, "the volume starts empty; copy the data from the existing Docker volume"),
+                        _ => {
+                            log.differs(it.at, "the volume starts empty; copy the data from the existing Docker volume")
+                        }
                     }
                 }
             }

@@ -82,7 +82,8 @@ impl Wanted {
         let text = text.map_err(|err| Error::new(Kind::NotFound, format!("cannot read {file}: {err}")))?;
         let saved = serde_json::from_slice(&text).ok().filter(|it: &Saved| it.kind == SAVED);
         let Saved { request: mut body, plan, .. } = saved.ok_or_else(|| {
-            Error::new(Kind::Invalid, format!("{file} is not a saved plan")).hint("create one with `ekiden plan --out FILE`")
+            Error::new(Kind::Invalid, format!("{file} is not a saved plan"))
+                .hint("create one with `ekiden plan --out FILE`")
         })?;
         let apps = body.get("apps").and_then(Value::as_array);
         let ids = apps.into_iter().flatten().filter_map(|it| Some(it["id"].as_str()?.to_owned())).collect();

@@ -238,7 +238,9 @@ pub(crate) fn failure(end: &End, wait: &Wait) -> Error {
         return why.chain(evidence).fold(err, Error::detail);
     }
     let last = end.apps.iter().map(|(app, count)| format!("last seen: {app} {count}"));
-    let hint = format!("follow it with `ekiden deployment watch {id}`, or roll it back with `ekiden deployment rollback {id}`");
+    let hint = format!(
+        "follow it with `ekiden deployment watch {id}`, or roll it back with `ekiden deployment rollback {id}`"
+    );
     last.chain(why).chain(evidence).fold(err, Error::detail).hint(hint)
 }
 

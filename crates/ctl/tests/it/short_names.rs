@@ -19,7 +19,8 @@ fn cluster(apps: &[&str], groups: &[&str]) -> Fake {
 #[tokio::test]
 async fn a_name_is_resolved_within_the_project_unless_it_is_an_id() {
     let dir = tempfile::tempdir().expect("create temp dir");
-    std::fs::write(dir.path().join("ekiden.yaml"), "project: shop\napps: { web: { image: web } }\n").expect("write file");
+    std::fs::write(dir.path().join("ekiden.yaml"), "project: shop\napps: { web: { image: web } }\n")
+        .expect("write file");
     let user = User { dir: dir.path().to_owned(), ..User::default() };
     for (apps, groups, line, expect) in [
         (&["/shop/web"][..], &[][..], "logs web", "GET /v3/logs?group=/shop/web"),

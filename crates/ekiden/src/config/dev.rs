@@ -107,7 +107,10 @@ impl DevArgs {
         let mut violations = Violations::default();
         let listen = address("listen", &self.listen, &mut violations);
         if let Some(consul) = self.consul.as_ref().filter(|it| !it.starts_with("http://")) {
-            violations.add("consul", format!("`{consul}` is not a Consul agent URL; expected one such as http://127.0.0.1:8500"));
+            violations.add(
+                "consul",
+                format!("`{consul}` is not a Consul agent URL; expected one such as http://127.0.0.1:8500"),
+            );
         }
         let ports = self.ports.map(|it| range("ports", &it, &mut violations)).unwrap_or_default();
         let log = LogConfig::check(self.log.as_deref(), self.log_format, &mut violations);
@@ -118,7 +121,8 @@ impl DevArgs {
         for typed in &self.attributes {
             match typed.split_once('=') {
                 Some((name, value)) if !name.is_empty() => drop(attributes.insert(name.to_owned(), value.to_owned())),
-                _ => violations.add("attribute", format!("`{typed}` is not an attribute; use NAME=VALUE, such as rack=r1")),
+                _ => violations
+                    .add("attribute", format!("`{typed}` is not an attribute; use NAME=VALUE, such as rack=r1")),
             }
         }
         let asks_to_fetch = !self.fetch_uris.is_empty() || !self.fetch_files.is_empty() || self.fetch_reach.is_some();

@@ -47,7 +47,10 @@ impl LoginArgs {
         let is_here = matches!(host, "localhost" | "127.0.0.1" | "[::1]");
         // Without TLS, a man in the middle could forge identities.
         if host.is_empty() || !(self.issuer.starts_with("https://") || self.issuer.starts_with("http://") && is_here) {
-            let why = format!("`{}` is not a valid issuer; use the provider's issuer URL, such as https://id.example", self.issuer);
+            let why = format!(
+                "`{}` is not a valid issuer; use the provider's issuer URL, such as https://id.example",
+                self.issuer
+            );
             violations.add("login.issuer", why);
         }
         if self.client_id.is_empty() {
@@ -68,7 +71,10 @@ impl LoginArgs {
             violations.add("login.lasts", "must be between 1m and 720h");
         }
         if self.groups.is_empty() {
-            violations.add("login.groups", "must grant a role to at least one group, or users who log in have no permissions");
+            violations.add(
+                "login.groups",
+                "must grant a role to at least one group, or users who log in have no permissions",
+            );
         }
         let mut groups = Vec::new();
         for it in &self.groups {

@@ -121,7 +121,10 @@ impl GrafanaArgs {
             matches!(it.scheme_str(), Some("http" | "https")) && it.host().is_some_and(|it| !it.is_empty())
         });
         if !is_url {
-            violations.add("grafana.url", format!("`{}` is not a valid URL; expected one such as http://grafana.example:3000", self.url));
+            violations.add(
+                "grafana.url",
+                format!("`{}` is not a valid URL; expected one such as http://grafana.example:3000", self.url),
+            );
         }
         let token = self.token_file.and_then(|file| match std::fs::read_to_string(&file) {
             Ok(token) => Some(token.trim().to_owned()),
@@ -148,8 +151,9 @@ impl FromStr for MemberArg {
 
     fn from_str(typed: &str) -> Result<Self, String> {
         let parts = typed.split_once('=').and_then(|(id, rest)| Some((id.trim().parse().ok()?, rest.split_once(',')?)));
-        let (id, (link, http)) =
-            parts.ok_or_else(|| format!("`{typed}` is not a valid server; use ID=RPC,HTTP, such as 1=10.0.0.1:4800,10.0.0.1:8080"))?;
+        let (id, (link, http)) = parts.ok_or_else(|| {
+            format!("`{typed}` is not a valid server; use ID=RPC,HTTP, such as 1=10.0.0.1:4800,10.0.0.1:8080")
+        })?;
         Ok(Self { id, link: link.trim().to_owned(), http: http.trim().to_owned() })
     }
 }
@@ -220,7 +224,10 @@ impl ServerArgs {
         let members = match self.members {
             Some(members) => {
                 if self.advertise.is_some() {
-                    wrong.add("advertise", "cannot be combined with a list of servers, which already has this server's address");
+                    wrong.add(
+                        "advertise",
+                        "cannot be combined with a list of servers, which already has this server's address",
+                    );
                 }
                 listed(id, members, wrong)
             }
@@ -307,8 +314,10 @@ pub(super) fn callbacks(places: Vec<String>, violations: &mut Violations) -> Vec
 /// Validates the API's allowed host names.
 pub(super) fn hosts(names: Vec<String>, violations: &mut Violations) -> Vec<String> {
     for name in names.iter().filter(|it| !api::transport::origin::is_host(it)) {
-        let why = format!("`{name}` is not a valid host name; use a form such as ekiden.example, *.example or \
-                 ekiden.example:8443");
+        let why = format!(
+            "`{name}` is not a valid host name; use a form such as ekiden.example, *.example or \
+                 ekiden.example:8443"
+        );
         violations.add("hosts", why);
     }
     names
@@ -317,7 +326,8 @@ pub(super) fn hosts(names: Vec<String>, violations: &mut Violations) -> Vec<Stri
 /// Validates the static list of servers.
 fn listed(id: u64, list: Vec<MemberArg>, violations: &mut Violations) -> BTreeMap<u64, Member> {
     if !(1..=scheduler::MEMBERS_MAX).contains(&list.len()) {
-        violations.add("members", format!("lists {} servers, but must list 1 to {}", list.len(), scheduler::MEMBERS_MAX));
+        violations
+            .add("members", format!("lists {} servers, but must list 1 to {}", list.len(), scheduler::MEMBERS_MAX));
     }
     let mut members = BTreeMap::new();
     for MemberArg { id, link, http } in list {
@@ -348,7 +358,10 @@ fn alone(
         violations.add("id", "must be at least 1");
     }
     if advertise.is_none() && (listen.ip().is_unspecified() || link_listen.ip().is_unspecified()) {
-        violations.add("advertise", "is required when listening on all addresses; set the host at which others reach this server");
+        violations.add(
+            "advertise",
+            "is required when listening on all addresses; set the host at which others reach this server",
+        );
     }
     let at = |it: SocketAddr| match advertise {
         Some(host) => format!("{host}:{}", it.port()),

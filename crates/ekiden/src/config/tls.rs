@@ -47,7 +47,9 @@ impl TlsArgs {
             (None, None) => {}
             (Some(_), None) => violations.add("tls.key", "is required when tls.certificate is set"),
             (None, Some(_)) => violations.add("tls.certificate", "is required when tls.key is set"),
-            (Some(_), Some(_)) => violations.add("tls.off", "cannot be combined with a certificate; remove one of them"),
+            (Some(_), Some(_)) => {
+                violations.add("tls.off", "cannot be combined with a certificate; remove one of them")
+            }
         }
         if is_off || is_private { Tls::Off } else { Tls::Authority }
     }

@@ -82,7 +82,10 @@ fn three_servers_and_an_agent_join_with_tokens() {
     let (_, said) = says(&["server", "init", "--data-dir", &first]).unwrap_err();
     assert!(said.contains("already belongs to member 1 of cluster `ekiden`"), "{said}");
     let line = says(&["server", "invite", "--data-dir", &first, "agent"]).unwrap();
-    assert!(line.starts_with("ekiden agent join HOST:4800 --token "), "the address is unknown before the first start: {line}");
+    assert!(
+        line.starts_with("ekiden agent join HOST:4800 --token "),
+        "the address is unknown before the first start: {line}"
+    );
     let mut running = vec![start(0)];
     eventually("the server responds", || ask(apis[0], "/ping"));
 
@@ -129,7 +132,8 @@ fn three_servers_and_an_agent_join_with_tokens() {
     std::fs::rename(path("2"), path("1")).unwrap();
     let (code, said) = says(&["server", "--config", &configure(1)]).unwrap_err();
     assert!(
-        code == 78 && said.contains("belongs to member 3 of cluster `ekiden`, but the configuration specifies member 2"),
+        code == 78
+            && said.contains("belongs to member 3 of cluster `ekiden`, but the configuration specifies member 2"),
         "{said}"
     );
 }

@@ -152,10 +152,6 @@ fn non_loopback_api_requires_token_unless_insecure() {
         assert_eq!(without.as_deref(), Some(if open { "200" } else { "401" }), "{host} {option}: {said}");
         assert_eq!(token().is_empty(), open, "{host} {option}");
         assert_eq!(said.contains("admin-token"), !open, "{said}");
-        assert_eq!(
-            said.contains("can change the cluster until a token is created"),
-            option == "--insecure",
-            "{said}"
-        );
+        assert_eq!(said.contains("can change the cluster until a token is created"), option == "--insecure", "{said}");
     }
 }

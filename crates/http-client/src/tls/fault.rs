@@ -54,9 +54,11 @@ impl Fault {
             CertificateError::ExpiredContext { time, not_after } => {
                 Self::Time(format!("its certificate expired at {} (local time: {})", shown(not_after), shown(time)))
             }
-            CertificateError::NotValidYetContext { time, not_before } => {
-                Self::Time(format!("its certificate is not valid until {} (local time: {})", shown(not_before), shown(time)))
-            }
+            CertificateError::NotValidYetContext { time, not_before } => Self::Time(format!(
+                "its certificate is not valid until {} (local time: {})",
+                shown(not_before),
+                shown(time)
+            )),
             CertificateError::NotValidForNameContext { expected, presented } => {
                 // rustls formats names as `DnsName("a")` or `IpAddress(10.0.0.1)`.
                 let bare = |it: &String| it.split(['(', ')']).nth(1).unwrap_or(it).trim_matches('"').to_owned();

@@ -83,7 +83,10 @@ mod tests {
             // Worst case: the connection breaks just before a heartbeat, times out and is reestablished.
             let back = pace.alive_every_ms + pace.patience_ms + pace.pause_max_ms + 2 * pace.connect_ms;
             assert!(back + 400 <= loss_after_ms, "{back} of {loss_after_ms}");
-            assert!(3 * pace.alive_every_ms <= pace.patience_ms, "one lost message must not drop the connection at {loss_after_ms}");
+            assert!(
+                3 * pace.alive_every_ms <= pace.patience_ms,
+                "one lost message must not drop the connection at {loss_after_ms}"
+            );
         }
     }
 

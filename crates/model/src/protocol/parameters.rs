@@ -105,7 +105,9 @@ pub fn check_parameter(key: &str, value: &str) -> Result<(), ParameterError> {
         "shm-size" | "memory-reservation" => bytes(value).is_none().then_some("a size such as '64m'"),
         "memory-swap" => (value != "-1" && bytes(value).is_none()).then_some("a size such as '256m', or '-1'"),
         "oom-score-adj" => (!matches!(value.parse::<i64>(), Ok(0..=1000))).then_some("a whole number from 0 to 1000"),
-        "pids-limit" => (!matches!(value.parse::<u64>(), Ok(1..=PIDS_MAX))).then_some("a whole number from 1 to 4194304"),
+        "pids-limit" => {
+            (!matches!(value.parse::<u64>(), Ok(1..=PIDS_MAX))).then_some("a whole number from 1 to 4194304")
+        }
         "tmpfs" => (!value.starts_with('/')).then_some("an absolute path, with options after a colon"),
         "ulimit" => ulimit(value).is_none().then_some("of the form 'name=soft[:hard]'"),
         _ => value.is_empty().then_some("non-empty"),

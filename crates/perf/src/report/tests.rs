@@ -44,7 +44,11 @@ fn reports_match_golden_files() {
             std::fs::write(&file, &seen).unwrap();
         }
         let expect = std::fs::read_to_string(&file).unwrap_or_default();
-        assert!(seen == expect, "{} differs; regenerate it with UPDATE_EXPECT=1 and review the diff\n{seen}", file.display());
+        assert!(
+            seen == expect,
+            "{} differs; regenerate it with UPDATE_EXPECT=1 and review the diff\n{seen}",
+            file.display()
+        );
     }
 }
 

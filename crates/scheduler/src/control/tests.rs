@@ -275,7 +275,10 @@ async fn follower_relays_agent_to_leader() {
     assert!(stranger.receive::<Question>().await.is_err(), "a connection with an unknown ticket is closed");
 
     group.controls[&leader].abdicate().await.unwrap();
-    assert!(matches!(next(&mut relayed).await, ToAgent::Elsewhere { .. }), "the relayed agent is redirected after a leader change");
+    assert!(
+        matches!(next(&mut relayed).await, ToAgent::Elsewhere { .. }),
+        "the relayed agent is redirected after a leader change"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -40,7 +40,9 @@ pub(super) fn check(raft: &Raft<Tail>, message: &Message) -> Result<(), &'static
             ensure(acknowledged, "it acknowledges entries that this server never sent")?;
             ensure(message.reject_hint <= INDEX_MAX, "its reject hint is out of range")
         }
-        MessageType::MsgReadIndex => ensure(message.get_entries().len() == 1, "a read index request must have exactly one entry"),
+        MessageType::MsgReadIndex => {
+            ensure(message.get_entries().len() == 1, "a read index request must have exactly one entry")
+        }
         MessageType::MsgReadIndexResp => ensure(message.index <= known, "its read index is out of range"),
         // Leadership transfers start locally. raft-rs panics when it has to forward one.
         MessageType::MsgHup

@@ -161,7 +161,11 @@ mod tests {
         assert_eq!(next(&[1, 2, 3], &[], &[1, 2, 4], &[]), Some((AddLearnerNode, 4)));
         assert_eq!(next(&[1, 2, 3], &[4], &[1, 2, 4], &[]), None);
         assert_eq!(next(&[1, 2, 3, 4], &[], &[1, 2, 4], &[]), Some((RemoveNode, 3)));
-        assert_eq!(next(&[1, 2], &[3], &[1, 2], &[]), Some((RemoveNode, 3)), "a learner that never joined is removed too");
+        assert_eq!(
+            next(&[1, 2], &[3], &[1, 2], &[]),
+            Some((RemoveNode, 3)),
+            "a learner that never joined is removed too"
+        );
     }
 
     #[test]

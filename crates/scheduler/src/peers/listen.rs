@@ -154,8 +154,10 @@ pub enum Refusal {
         to: u64,
     },
     /// The peer is not one of the initial servers.
-    #[error("server {from} is not one of this cluster's initial servers: configure the same server list on all of \
-             them")]
+    #[error(
+        "server {from} is not one of this cluster's initial servers: configure the same server list on all of \
+             them"
+    )]
     Unknown {
         /// The peer's ID.
         from: u64,

@@ -126,7 +126,10 @@ fn end(out: &mut [u8], start: usize) {
 /// The sizes must have been computed.
 fn write(out: &mut Vec<u8>, message: &Message) {
     let mut stream = protobuf::CodedOutputStream::vec(out);
-    message.write_to_with_cached_sizes(&mut stream).and_then(|()| stream.flush()).expect("writing to a vector cannot fail");
+    message
+        .write_to_with_cached_sizes(&mut stream)
+        .and_then(|()| stream.flush())
+        .expect("writing to a vector cannot fail");
 }
 
 /// Reads one frame's content, without its length.
@@ -171,8 +174,7 @@ impl Assembly {
     }
 
     fn head(&mut self, content: &[u8]) -> io::Result<Came> {
-        let (length, message) =
-            content.split_first_chunk::<8>().ok_or_else(|| invalid("snapshot header too short"))?;
+        let (length, message) = content.split_first_chunk::<8>().ok_or_else(|| invalid("snapshot header too short"))?;
         let (length, message) = (u64::from_be_bytes(*length), parse(message)?);
         if length > SNAPSHOT_BYTES_MAX {
             return Err(invalid("snapshot too large"));
@@ -211,11 +213,9 @@ fn messages(mut content: &[u8]) -> io::Result<Vec<Message>> {
         if messages.len() == MESSAGES_MAX {
             return Err(invalid("too many messages in a frame"));
         }
-        let (length, rest) =
-            content.split_first_chunk::<4>().ok_or_else(|| invalid("truncated message length"))?;
-        let (message, rest) = rest
-            .split_at_checked(u32::from_be_bytes(*length) as usize)
-            .ok_or_else(|| invalid("truncated message"))?;
+        let (length, rest) = content.split_first_chunk::<4>().ok_or_else(|| invalid("truncated message length"))?;
+        let (message, rest) =
+            rest.split_at_checked(u32::from_be_bytes(*length) as usize).ok_or_else(|| invalid("truncated message"))?;
         messages.push(parse(message)?);
         content = rest;
     }

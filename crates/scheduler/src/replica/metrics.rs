@@ -66,7 +66,12 @@ impl Metrics {
                 18,
             ),
             sync: histogram("ekiden_raft_sync_seconds", "Time to write and sync one log frame.", 0.000_02, 18),
-            apply: histogram("ekiden_raft_apply_seconds", "Time to apply one batch of committed entries.", 0.000_005, 18),
+            apply: histogram(
+                "ekiden_raft_apply_seconds",
+                "Time to apply one batch of committed entries.",
+                0.000_005,
+                18,
+            ),
             batch: histogram("ekiden_raft_batch_entries", "Entries written per sync.", 1.0, 13),
             refused,
             leading: gauge("ekiden_raft_leading", "1 while this server is the leader."),
@@ -74,10 +79,7 @@ impl Metrics {
             applied: gauge("ekiden_raft_applied_index", "Index of the last applied entry."),
             clock_ahead,
             members,
-            full: gauge(
-                "ekiden_raft_disk_full",
-                "1 while the disk is full and commands are rejected.",
-            ),
+            full: gauge("ekiden_raft_disk_full", "1 while the disk is full and commands are rejected."),
         }
     }
 

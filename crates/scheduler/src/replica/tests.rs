@@ -269,7 +269,11 @@ async fn defers_snapshot_until_disk_has_space() {
     }
     let sum = trio.handles[&leader].local();
     disks[&full].set_full(false);
-    trio.handles[&full].watch().wait_for(|it| it.view >= sum).await.expect("the member is still running and catches up");
+    trio.handles[&full]
+        .watch()
+        .wait_for(|it| it.view >= sum)
+        .await
+        .expect("the member is still running and catches up");
     trio.handles.values().for_each(Handle::stop);
 }
 

@@ -14,9 +14,10 @@ impl Sessions {
         };
         let Some(session) = self.links.get_mut(&link) else { return };
         if session.protocol != PROTOCOL || spoken != PROTOCOL {
-            let reason =
-                format!("the agent uses protocol version {spoken}, but this server uses {PROTOCOL}: run the same \
-                         version on both");
+            let reason = format!(
+                "the agent uses protocol version {spoken}, but this server uses {PROTOCOL}: run the same \
+                         version on both"
+            );
             return self.end(link, Some(ToAgent::Refused { reason }));
         }
         if !self.leading {

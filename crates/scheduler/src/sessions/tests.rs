@@ -234,7 +234,11 @@ fn follower_relays_agent_on_request() {
         relay: false,
         opens: true,
     };
-    assert_eq!(desk.letters(link), [Letter::Relay { to: 2, hello }], "the relayed hello must not request another relay");
+    assert_eq!(
+        desk.letters(link),
+        [Letter::Relay { to: 2, hello }],
+        "the relayed hello must not request another relay"
+    );
     desk.say(link, FromAgent::Alive);
     assert_eq!(desk.letters(link), []);
     desk.sessions.follow(None);
@@ -557,7 +561,9 @@ fn splits_large_assignment_set_into_frames() {
         assert_eq!(generation, desk.state.index());
         wholes.extend(parts.take(generation, assignments, forget, destroy, more));
     }
-    let [Input::Assigned { assignments, complete: true, .. }] = &wholes[..] else { panic!("expected one complete set") };
+    let [Input::Assigned { assignments, complete: true, .. }] = &wholes[..] else {
+        panic!("expected one complete set")
+    };
     assert_eq!(assignments.len(), 80);
 }
 

@@ -22,8 +22,11 @@ pub fn check_granted(place: &str, spec: &AppSpec, state: &State) -> Result<(), P
     }
     let mut problems = Problems::default();
     for ask in asks.iter().filter(|it| !allowed(std::slice::from_ref(it))) {
-        let reach =
-            if ask.is("privileged", "true") { "it gives full control of the node" } else { "it weakens container isolation" };
+        let reach = if ask.is("privileged", "true") {
+            "it gives full control of the node"
+        } else {
+            "it weakens container isolation"
+        };
         let why = format!(
             "no node allows '{ask}': {reach}, so it must be listed in 'parameters_allowed' in a node's agent.toml"
         );

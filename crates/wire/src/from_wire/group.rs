@@ -43,8 +43,7 @@ pub fn group_path(base: &PathId, body: &Map<String, Value>) -> Result<PathId, Pr
             }
         }
         Ok(path) => {
-            problems
-                .invalid("/id", format!("must be the request's group '{base}' or a path inside it; got '{path}'"));
+            problems.invalid("/id", format!("must be the request's group '{base}' or a path inside it; got '{path}'"));
             Err(problems)
         }
         Err(error) => {
@@ -233,8 +232,10 @@ pub fn check_scaled<'a>(apps: impl Iterator<Item = &'a AppSpec>, factor_ppm: u64
         let instances = (u128::from(app.instances) * u128::from(factor_ppm)).div_ceil(1_000_000);
         let max = limits::instances_max(app);
         if instances > u128::from(max) {
-            problems
-                .invalid("/scaleBy", format!("would scale app '{}' to {instances} instances, but its limit is {max}", app.id));
+            problems.invalid(
+                "/scaleBy",
+                format!("would scale app '{}' to {instances} instances, but its limit is {max}", app.id),
+            );
         }
     }
     if problems.is_empty() { Ok(()) } else { Err(problems) }

@@ -28,10 +28,7 @@ pub(super) fn resources(problems: &mut Problems, object: &Object) -> Resources {
     let mem = object.number(problems, "mem", 0.0, MIB_MAX).unwrap_or(128.0);
     let disk = object.number(problems, "disk", 0.0, MIB_MAX).unwrap_or(0.0);
     if mem < MEM_MIN_MIB {
-        problems.invalid(
-            &object.at("mem"),
-            format!("must be at least {MEM_MIN_MIB} (MiB), Docker's minimum"),
-        );
+        problems.invalid(&object.at("mem"), format!("must be at least {MEM_MIN_MIB} (MiB), Docker's minimum"));
     }
     Resources {
         cpu_milli: ((cpus * 1000.0).round() as u64).max(1),
@@ -139,7 +136,10 @@ fn has_exclusive_volume(spec: &AppSpec) -> bool {
 pub(super) fn check_definition(problems: &mut Problems, spec: &AppSpec) {
     let bytes = definition_bytes(spec);
     if bytes > DEFINITION_BYTES_MAX {
-        problems.invalid("/", format!("the definition is too long: {bytes} bytes, but the limit is {DEFINITION_BYTES_MAX}"));
+        problems.invalid(
+            "/",
+            format!("the definition is too long: {bytes} bytes, but the limit is {DEFINITION_BYTES_MAX}"),
+        );
     }
 }
 
@@ -155,8 +155,10 @@ impl ChangeSize {
         if !fits {
             problems.invalid(
                 "/",
-                format!("the change is too long: its definitions exceed {CHANGE_BYTES_MAX} bytes in total; split it \
-                         into smaller requests"),
+                format!(
+                    "the change is too long: its definitions exceed {CHANGE_BYTES_MAX} bytes in total; split it \
+                         into smaller requests"
+                ),
             );
         }
         fits
@@ -167,8 +169,10 @@ fn check_sizes(problems: &mut Problems, path: &str, map: &BTreeMap<String, Strin
     for (key, value) in map.iter().filter(|(key, value)| key.len() + value.len() > LONG_TEXT_BYTES_MAX) {
         let bytes = key.len() + value.len();
         let short: String = key.chars().take(64).collect();
-        problems
-            .invalid(&format!("{path}/{short}"), format!("is too long: {bytes} bytes, but the limit is {LONG_TEXT_BYTES_MAX}"));
+        problems.invalid(
+            &format!("{path}/{short}"),
+            format!("is too long: {bytes} bytes, but the limit is {LONG_TEXT_BYTES_MAX}"),
+        );
     }
     let bytes: usize = map.iter().map(|(key, value)| key.len() + value.len()).sum();
     if bytes > MAP_BYTES_MAX {

@@ -45,8 +45,10 @@ pub(super) fn read<'a>(
     }
     let network = match (legacy, &address) {
         (Some((path, "USER")), None) => {
-            problems
-                .invalid(&path, "the network of type USER must be named: set 'ipAddress.networkName', or use 'networks'");
+            problems.invalid(
+                &path,
+                "the network of type USER must be named: set 'ipAddress.networkName', or use 'networks'",
+            );
             Network::Bridge
         }
         (Some((path, "NONE")), _) => {
@@ -92,7 +94,10 @@ fn by_address<'a>(
 ) -> Asked<'a> {
     address.check_known(problems, &["discovery", "groups", "labels", "networkName", "name"]);
     if address.texts(problems, "groups").is_some_and(|it| !it.is_empty()) {
-        problems.invalid(&address.at("groups"), "Docker networks do not support groups: use a separate network for each group");
+        problems.invalid(
+            &address.at("groups"),
+            "Docker networks do not support groups: use a separate network for each group",
+        );
     }
     for ports in ["ports", "portDefinitions"] {
         if app.array(&mut Problems::default(), ports).is_some_and(|it| !it.is_empty()) {
@@ -113,7 +118,8 @@ fn by_address<'a>(
         Some(kind) => !kind.eq_ignore_ascii_case("MESOS"),
     });
     if is_docker && !discovery.is_empty() {
-        problems.invalid(&address.at("discovery"), "is not supported for Docker containers: use 'container.portMappings'");
+        problems
+            .invalid(&address.at("discovery"), "is not supported for Docker containers: use 'container.portMappings'");
     }
     Asked { network: Network::Container { name, labels }, discovery }
 }
@@ -137,8 +143,10 @@ fn named(problems: &mut Problems, path: &str, name: Option<&str>) -> String {
         "host" | "default" | "none" => {
             problems.invalid(
                 path,
-                format!("'{name}' is reserved by Docker and is not a container network: use mode 'host' or \
-                         'container/bridge'"),
+                format!(
+                    "'{name}' is reserved by Docker and is not a container network: use mode 'host' or \
+                         'container/bridge'"
+                ),
             );
         }
         "bridge" => problems.invalid(path, "for Docker's default bridge, use mode 'container/bridge'"),

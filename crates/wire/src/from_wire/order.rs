@@ -112,7 +112,8 @@ fn wish(problems: &mut Problems, item: &Object) -> Wish {
             Some(Value::Object(docker)) if !docker.contains_key("image") => {
                 docker.insert("image".to_owned(), image.into());
             }
-            _ => problems.invalid(&item.at("image"), "is shorthand for 'container.docker.image': specify only one of them"),
+            _ => problems
+                .invalid(&item.at("image"), "is shorthand for 'container.docker.image': specify only one of them"),
         }
     }
     if let Some(version) = item.get("version") {
@@ -130,7 +131,10 @@ fn deadline_ms(problems: &mut Problems, object: &Object) -> Option<u64> {
     };
     let deadline_ms = seconds.filter(|it| *it <= DEADLINE_MAX_S).map(|it| it * 1000);
     if deadline_ms.is_none() {
-        problems.invalid(&object.at("deadline"), "must be a duration such as 30s, 10m or 2h, at most 30d, or 0 for no deadline");
+        problems.invalid(
+            &object.at("deadline"),
+            "must be a duration such as 30s, 10m or 2h, at most 30d, or 0 for no deadline",
+        );
     }
     deadline_ms
 }

@@ -56,16 +56,11 @@ const KNOWN_OF_CONTAINER: &[&str] = &[
 ];
 
 /// Unsupported pod fields, with alternatives.
-const OF_POD: &[(&str, &str)] = &[
-    ("legacySharedCgroups", "omit it: each container is limited by its own 'resources'"),
-    ("linuxInfo", "omit it"),
-];
+const OF_POD: &[(&str, &str)] =
+    &[("legacySharedCgroups", "omit it: each container is limited by its own 'resources'"), ("linuxInfo", "omit it")];
 /// Unsupported container fields, with alternatives.
-const OF_CONTAINER: &[(&str, &str)] = &[
-    ("check", "use 'healthCheck'"),
-    ("linuxInfo", "omit it"),
-    ("resourceLimits", "limits are set by 'resources'"),
-];
+const OF_CONTAINER: &[(&str, &str)] =
+    &[("check", "use 'healthCheck'"), ("linuxInfo", "omit it"), ("resourceLimits", "limits are set by 'resources'")];
 /// Unsupported image fields, with alternatives.
 const OF_IMAGE: &[(&str, &str)] = &[
     ("labels", "use the container's 'labels'"),

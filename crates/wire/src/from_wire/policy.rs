@@ -97,7 +97,10 @@ pub(super) fn check_data(problems: &mut Problems, spec: &AppSpec, base_ids: &[Ap
     // Check this now, before any volume is destroyed for it.
     let begins = spec.policy.labels.get(DATA_LABEL).and_then(|it| it.parse::<SnapshotName>().ok());
     if let Some(it) = begins.filter(|it| !std::iter::once(&spec.id).chain(base_ids).any(|id| it.is_for(id))) {
-        let why = format!("the snapshot {it} is only available to apps in {}: take one with a name in a parent group", it.name.parent());
+        let why = format!(
+            "the snapshot {it} is only available to apps in {}: take one with a name in a parent group",
+            it.name.parent()
+        );
         problems.invalid(&format!("/labels/{DATA_LABEL}"), why);
     }
 }

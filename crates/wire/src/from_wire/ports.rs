@@ -46,8 +46,7 @@ pub(super) fn read(problems: &mut Problems, app: &Object) -> Attachment {
             };
             let wanted = definitions.map_or(0, |it| it.len());
             if app.get("portDefinitions").is_some() && wanted > 0 {
-                let message =
-                    "on a container network, port definitions only set the number of ports: use \
+                let message = "on a container network, port definitions only set the number of ports: use \
                      'container.portMappings'";
                 problems.void(&app.at("portDefinitions"), message);
             }
@@ -236,8 +235,10 @@ fn check_unique(problems: &mut Problems, network: &Network, ports: &[PortSpec]) 
                 problems.invalid(place, format!("Ports must be unique: host port {number} is specified twice; {hint}"));
             }
             _ if !is_new_service => {
-                problems
-                    .invalid(place, format!("Ports must be unique: service port {} is specified twice", port.service_port));
+                problems.invalid(
+                    place,
+                    format!("Ports must be unique: service port {} is specified twice", port.service_port),
+                );
             }
             _ => {}
         }

@@ -131,7 +131,10 @@ impl Problems {
                 return;
             }
             let (path, message) = if self.warnings.len() == TOLD_MAX {
-                ("/".to_owned(), "there is more to report, but further warnings are omitted: fix these first".to_owned())
+                (
+                    "/".to_owned(),
+                    "there is more to report, but further warnings are omitted: fix these first".to_owned(),
+                )
             } else {
                 (clip(&format!("{prefix}{path}"), PATH_BYTES_MAX), clip(&message, ERROR_BYTES_MAX))
             };

@@ -47,7 +47,8 @@ pub fn secret(body: &Map<String, Value>) -> Result<Setting, Problems> {
     if value.is_empty() {
         problems.invalid("/", "the value is empty: use `ekiden secret rm` to remove a secret");
     } else if value.len() > SECRET_BYTES_MAX {
-        problems.invalid("/", format!("the value is too long: {} bytes, but the limit is {SECRET_BYTES_MAX}", value.len()));
+        problems
+            .invalid("/", format!("the value is too long: {} bytes, but the limit is {SECRET_BYTES_MAX}", value.len()));
     }
     let restart = object.boolean(&mut problems, "restart").unwrap_or(false);
     without_void(problems, Setting { value: Clear::new(value), restart })
@@ -70,7 +71,10 @@ pub(super) fn named(problems: &mut Problems, object: &Object, id: &AppId, base_i
         named.insert(name.clone(), source(problems, &secret, id, base_ids).unwrap_or_else(PathId::root));
     }
     if named.len() > SECRETS_OF_APP_MAX {
-        problems.invalid(all.path(), format!("is too long: {} entries, but the limit is {SECRETS_OF_APP_MAX}", named.len()));
+        problems.invalid(
+            all.path(),
+            format!("is too long: {} entries, but the limit is {SECRETS_OF_APP_MAX}", named.len()),
+        );
     }
     named
 }
@@ -103,10 +107,8 @@ fn source(problems: &mut Problems, secret: &Object, id: &AppId, base_ids: &[AppI
 pub(super) fn used(problems: &mut Problems, object: &Object, named: &Named) -> Option<String> {
     let name = object.required_text(problems, "secret")?;
     if !named.contains_key(name) {
-        problems.invalid(
-            object.path(),
-            format!("references an undefined secret named '{name}': declare it in 'secrets'"),
-        );
+        problems
+            .invalid(object.path(), format!("references an undefined secret named '{name}': declare it in 'secrets'"));
     }
     Some(name.to_owned())
 }

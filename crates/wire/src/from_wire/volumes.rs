@@ -130,8 +130,10 @@ fn persistent(problems: &mut Problems, object: &Object) -> Option<Volume> {
     if let Some(kind @ ("path" | "mount")) = info.word(problems, "type", &["root", "path", "mount"]) {
         problems.invalid(
             &info.at("type"),
-            format!("disks of type '{kind}' are Mesos resources: omit it, since agents keep persistent volumes in \
-                     their data directory"),
+            format!(
+                "disks of type '{kind}' are Mesos resources: omit it, since agents keep persistent volumes in \
+                     their data directory"
+            ),
         );
     }
     if info.get("maxSize").is_some() {

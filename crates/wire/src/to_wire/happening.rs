@@ -66,9 +66,7 @@ pub fn happening(event: &Event) -> Option<v3::ClusterEvent> {
                 format!("version {}", time::print(version.version)),
             )
         },
-        Event::AppRemoved { app } => {
-            v3::ClusterEvent { app: Some(app.to_string()), ..said("app-removed", "removed") }
-        }
+        Event::AppRemoved { app } => v3::ClusterEvent { app: Some(app.to_string()), ..said("app-removed", "removed") },
         Event::DeploymentStarted { deployment } => {
             let (n_apps, n_steps) = (deployment.changes.len(), deployment.n_steps() as usize);
             let message = format!("changes {} in {}", count(n_apps, "app"), count(n_steps, "step"));
@@ -178,8 +176,10 @@ pub fn happening(event: &Event) -> Option<v3::ClusterEvent> {
             v3::ClusterEvent { app: Some(it.path.to_string()), ..said("environment-put", message) }
         }
         Event::EnvironmentEnding { environment: it } => {
-            let message =
-                format!("{}'s environment and all its data will be removed within an hour unless it is extended", it.owner);
+            let message = format!(
+                "{}'s environment and all its data will be removed within an hour unless it is extended",
+                it.owner
+            );
             v3::ClusterEvent { app: Some(it.path.to_string()), ..said("environment-ending", message) }
         }
         Event::EnvironmentEnded { environment: it } => {
@@ -200,10 +200,9 @@ pub fn happening(event: &Event) -> Option<v3::ClusterEvent> {
             };
             v3::ClusterEvent { node: Some(node.id().to_string()), ..told }
         }
-        Event::NodeRemoved { node } => v3::ClusterEvent {
-            node: Some(node.to_string()),
-            ..said("node-removed", "renamed or removed")
-        },
+        Event::NodeRemoved { node } => {
+            v3::ClusterEvent { node: Some(node.to_string()), ..said("node-removed", "renamed or removed") }
+        }
         Event::OrphansChanged { node } => {
             let message = "orphaned containers were found or removed";
             v3::ClusterEvent { node: Some(node.to_string()), ..said("node-strangers", message) }

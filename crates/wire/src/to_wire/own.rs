@@ -12,8 +12,7 @@ use control::Held;
 use model::protocol::task_id;
 
 /// The reason shown for an unresponsive node while the node-loss circuit breaker is open.
-pub(super) const HELD: &str =
-    "its agent and most others are unresponsive, so the node-loss circuit breaker is open and no instances are \
+pub(super) const HELD: &str = "its agent and most others are unresponsive, so the node-loss circuit breaker is open and no instances are \
      replaced";
 
 /// Returns whether the circuit breaker keeps this node from being marked as lost.

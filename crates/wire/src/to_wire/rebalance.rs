@@ -32,10 +32,7 @@ fn kept(why: &Why) -> String {
     match why {
         Why::Bound(Bond::Volume) => "its volumes are tied to their nodes".to_owned(),
         Why::Bound(Bond::Deployment(id)) => format!("deployment {id} is in progress"),
-        Why::Bound(Bond::NoSpare) => {
-            "maximumOverCapacity is 0, so a replacement cannot start first"
-                .to_owned()
-        }
+        Why::Bound(Bond::NoSpare) => "maximumOverCapacity is 0, so a replacement cannot start first".to_owned(),
         Why::Bound(Bond::Lock(lock)) => {
             let what = if lock.pinned.is_some() { "pinned" } else { "locked" };
             format!("{} is {what} by {}", lock.path, lock.owner)

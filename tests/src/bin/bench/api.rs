@@ -39,7 +39,8 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
             .kill_on_drop(true)
             .output()
             .await?;
-        let bytes: f64 = String::from_utf8(child.stdout)?.trim().parse().context("child process did not print a number")?;
+        let bytes: f64 =
+            String::from_utf8(child.stdout)?.trim().parse().context("child process did not print a number")?;
         let per = bytes / f64::from(n_instances) * 100_000.0 / f64::from(1 << 20);
         table.push(Row::plain(format!("memory per 100,000 instances, at {n_instances}"), per, "MiB"));
     }

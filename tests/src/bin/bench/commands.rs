@@ -117,16 +117,8 @@ fn judge(table: &mut Table, seen: &[[Vec<Sample>; 2]]) {
             lines.push(line);
         }
     }
-    let heads = [
-        "clients",
-        "system",
-        "writes/s",
-        "p50 ms",
-        "p99 ms",
-        "writes/s per round",
-        "server CPU µs",
-        "client CPU µs",
-    ];
+    let heads =
+        ["clients", "system", "writes/s", "p50 ms", "p99 ms", "writes/s per round", "server CPU µs", "client CPU µs"];
     table.raw("Medians over all rounds, with CPU time per write", &heads, &lines);
 }
 

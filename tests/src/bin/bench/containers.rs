@@ -76,7 +76,8 @@ impl Bench<'_> {
             note(table, &mut seen, round, "Ekiden", self.ekiden(n).await?);
         }
         let best = CONCURRENCY.map(bare_name);
-        let best = best.iter().min_by(|a, b| median_of(&seen, a).total_cmp(&median_of(&seen, b))).context("no baseline")?;
+        let best =
+            best.iter().min_by(|a, b| median_of(&seen, a).total_cmp(&median_of(&seen, b))).context("no baseline")?;
         let ratio = |name: &str| median(seen[name].iter().zip(&seen[best]).map(|(it, bare)| it / bare));
         table.push(Row::at_most(format!("{n} containers, Ekiden / {best}"), ratio("Ekiden"), 1.10, "×"));
         table.push(Row::plain(format!("{n} containers, Swarm / {best}"), ratio("Swarm"), "×"));
@@ -138,7 +139,11 @@ impl Bench<'_> {
 
         let ratio = |name: &str| median_of(&seen, name) / median_of(&seen, BARE);
         table.push(Row::at_most("kill to replacement, Ekiden / bare create and start", ratio("Ekiden"), 1.25, "×"));
-        table.push(Row::plain("kill to replacement, bare client reacting to the exit event", ratio("bare, killed"), "×"));
+        table.push(Row::plain(
+            "kill to replacement, bare client reacting to the exit event",
+            ratio("bare, killed"),
+            "×",
+        ));
         table.push(Row::plain("kill to replacement, Swarm with restart delay 0", ratio("Swarm, delay 0"), "×"));
         table.push(Row::plain("kill to replacement, Swarm with default delay", ratio("Swarm, default delay"), "×"));
         let lines: Vec<_> = seen

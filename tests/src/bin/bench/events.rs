@@ -125,11 +125,7 @@ fn judge(table: &mut Table, scale: &Scale, [alone, read]: &[Vec<Round>; 2]) {
     table.push(Row::at_least("minimum events per subscriber", n_events as f64, least, ""));
     table.push(Row::at_most("subscribers that missed events or were disconnected", n_wrong as f64, 0.0, ""));
     table.push(Row::plain("leader CPU time, no subscribers", of(alone, |it| it.leader), "s"));
-    table.push(Row::plain(
-        format!("leader CPU time, {} subscribers", scale.n_readers),
-        of(read, |it| it.leader),
-        "s",
-    ));
+    table.push(Row::plain(format!("leader CPU time, {} subscribers", scale.n_readers), of(read, |it| it.leader), "s"));
     let per = of(read, |it| it.leader * 1e6 / it.events.iter().sum::<u64>() as f64);
     table.push(Row::plain("leader CPU time per event sent", per, "µs"));
     table.push(Row::plain("leader memory, no subscribers", of(read, |it| it.memory[0] as f64) / mib, "MiB"));
@@ -218,7 +214,10 @@ impl Readers {
         let start = Instant::now();
         while readers.counts().contains(&0) {
             if start.elapsed() > PATIENCE || readers.n_cut_off() > 0 {
-                bail!("{} of {n} subscribers failed to connect", readers.counts().iter().filter(|it| **it == 0).count());
+                bail!(
+                    "{} of {n} subscribers failed to connect",
+                    readers.counts().iter().filter(|it| **it == 0).count()
+                );
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }

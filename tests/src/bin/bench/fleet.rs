@@ -114,7 +114,11 @@ async fn until(agents: &mut Agents, is_so: impl Fn(&Agents) -> bool) -> Result<(
     while !is_so(agents) {
         agents.check().await?;
         if begun.elapsed() > PATIENCE {
-            bail!("timed out after {PATIENCE:?} with {} instances running and {} agents in sync", agents.n_running(), agents.n_settled());
+            bail!(
+                "timed out after {PATIENCE:?} with {} instances running and {} agents in sync",
+                agents.n_running(),
+                agents.n_settled()
+            );
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
     }

@@ -132,8 +132,10 @@ async fn interruptible(wanted: &[String], quick: bool) -> Result<()> {
 
 async fn run(wanted: &[String], quick: bool) -> Result<()> {
     if let Some(unknown) = wanted.iter().find(|it| SECTIONS.iter().all(|(name, _)| name != it)) {
-        bail!("unknown section {unknown}; expected one of: plan containers commands api groups events agents data \
-                 logs secured");
+        bail!(
+            "unknown section {unknown}; expected one of: plan containers commands api groups events agents data \
+                 logs secured"
+        );
     }
     let scratch = Scratch::take()?;
     let scale = if quick { &QUICK } else { &FULL };

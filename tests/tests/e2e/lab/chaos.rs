@@ -306,7 +306,8 @@ fn converges_after_faults_without_losing_writes() {
         for writer in &writers {
             writer.check(&lab);
         }
-        n_spared += witness.judge(&lab, &faults, &quiet).unwrap_or_else(|it| panic!("unexpected container events: {it}"));
+        n_spared +=
+            witness.judge(&lab, &faults, &quiet).unwrap_or_else(|it| panic!("unexpected container events: {it}"));
         let history = lock(&heard).check().unwrap_or_else(|it| panic!("not linearizable: {it}"));
         (n_writes, n_reads) = (n_writes + history.writes, n_reads + history.reads);
         let seen = format!("{} writes and {} reads were linearizable", history.writes, history.reads);
@@ -320,9 +321,6 @@ fn converges_after_faults_without_losing_writes() {
     figure("rounds", format!("{n_rounds}; slowest recovery {longest:.1?}; faults: {kinds:?}"));
     figure("containers verified to have survived a round", n_spared);
     figure("linearizable", format!("{n_writes} writes and {n_reads} reads"));
-    figure(
-        "requests through Consul during faults",
-        format!("{answered} succeeded, {in_vain} failed"),
-    );
+    figure("requests through Consul during faults", format!("{answered} succeeded, {in_vain} failed"));
     assert!(longest <= HEALS_WITHIN, "a round took {longest:.1?} to recover; the limit is {HEALS_WITHIN:?}");
 }

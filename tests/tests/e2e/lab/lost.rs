@@ -72,7 +72,9 @@ fn replaces_lost_host_without_failed_requests() {
         lab.load_images();
         // Replace the server: join a new one, then remove the lost one.
         let members = lab.ask("GET", "/v3/members", &Value::Null).expect("members");
-        let gone = list(&members["members"]).find(|it| text(&it["address"]).starts_with(&here)).expect("the lost server is listed");
+        let gone = list(&members["members"])
+            .find(|it| text(&it["address"]).starts_with(&here))
+            .expect("the lost server is listed");
         let gone = gone["id"].as_u64().expect("a server id");
         lab.join(lost, "server", "member", &program);
         does(&format!("in 1 {program} --url http://{} member remove {gone}", address(1, 8080)));

@@ -290,7 +290,11 @@ impl Lab {
         let on = |n| self.containers(n).into_keys().map(move |it| (address(n, 0).ip().to_string(), it));
         let there: BTreeSet<(String, String)> = (1..=N).flat_map(on).collect();
         if there != wanted {
-            return Err(format!("containers: {:?} are missing, {:?} are unexpected", &wanted - &there, &there - &wanted));
+            return Err(format!(
+                "containers: {:?} are missing, {:?} are unexpected",
+                &wanted - &there,
+                &there - &wanted
+            ));
         }
         for (app, serving) in serving {
             for n in 1..=N {

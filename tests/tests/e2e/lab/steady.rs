@@ -40,10 +40,9 @@ fn packet_loss_and_cpu_starvation_replace_no_instance() {
     let before = instances(&lab);
     let length = Duration::from_secs(std::env::var("LENGTH").ok().and_then(|it| it.parse().ok()).unwrap_or(120));
     let all = |verb: &str| (1..=N).for_each(|it| drop(does(&verb.replace('@', &it.to_string()))));
-    for (what, begin, end) in [
-        ("30% packet loss to every host", "loss @ 30", "pass"),
-        ("every host limited to 20% CPU", "slow @", "fast @"),
-    ] {
+    for (what, begin, end) in
+        [("30% packet loss to every host", "loss @ 30", "pass"), ("every host limited to 20% CPU", "slow @", "fast @")]
+    {
         thread::sleep(WELL_FOR);
         all(begin);
         let (began, mut slowest) = (Instant::now(), Duration::ZERO);
@@ -68,10 +67,7 @@ fn packet_loss_and_cpu_starvation_replace_no_instance() {
         eventually("the cluster converges again", seconds(60), || lab.trouble());
         assert_eq!(instances(&lab), before, "a host was frozen for {STILL_FOR:?}, round {round}");
     }
-    figure(
-        &format!("hosts frozen for {STILL_FOR:?}"),
-        "ten times, including leaders; no instance replaced",
-    );
+    figure(&format!("hosts frozen for {STILL_FOR:?}"), "ten times, including leaders; no instance replaced");
     // The agent on the same host as an unresponsive leader gets the shortest timeout.
     for round in 0..3 {
         thread::sleep(WELL_FOR);

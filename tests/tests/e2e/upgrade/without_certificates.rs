@@ -57,7 +57,8 @@ fn configure(scratch: &Scratch) -> [Cluster; 3] {
     let links = links.map(|it| format!("127.0.0.1:{it}"));
     let mut members = String::new();
     for (id, (api, link)) in (1..).zip(apis.iter().zip(&links)) {
-        write!(members, "[[members]]\nid = {id}\nlink = '{link}'\nhttp = '{api}'\n").expect("writing to a String cannot fail");
+        write!(members, "[[members]]\nid = {id}\nlink = '{link}'\nhttp = '{api}'\n")
+            .expect("writing to a String cannot fail");
     }
     let write = |name: &str, settings: String| {
         scratch.write(&format!("{name}.toml"), format!("data_dir = '{}'\n{settings}", scratch.path(name).display()));

@@ -10,12 +10,9 @@ const PROJECT: Parameter = text("project", "Only releases of this project, such 
 const DAYS: Parameter = text("days", "Length of the reporting period in days. Default: 30.");
 const TO: Parameter = text("to", "Only deployments to this environment, such as `production`.");
 const STRICT: Parameter = flag("strict", "Reject fields that have no effect.");
-const PARTIAL: Parameter =
-    flag("partialUpdate", "Keep the current values of omitted fields. Default: true.");
-const SCALE: Parameter =
-    flag("scale", "Reduce the app's instance count instead of replacing the killed instances.");
-const WIPE: Parameter =
-    flag("wipe", "Destroy the instances' persistent volumes. Cannot be combined with `scale`.");
+const PARTIAL: Parameter = flag("partialUpdate", "Keep the current values of omitted fields. Default: true.");
+const SCALE: Parameter = flag("scale", "Reduce the app's instance count instead of replacing the killed instances.");
+const WIPE: Parameter = flag("wipe", "Destroy the instances' persistent volumes. Cannot be combined with `scale`.");
 const EMBED: Parameter = words(
     "embed",
     "Data to include in addition to the definition.",
@@ -223,8 +220,11 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
                 text("app", "Only events about this app, or this group and its contents."),
                 text("node", "Only events on this node."),
                 words("type", "Only events of this type.", &to_wire::TYPES),
-                text("since", "Only events at or after this time: a timestamp such as `2026-11-28T12:00:00Z` or a duration \
-                         such as `10m`."),
+                text(
+                    "since",
+                    "Only events at or after this time: a timestamp such as `2026-11-28T12:00:00Z` or a duration \
+                         such as `10m`.",
+                ),
                 text("tail", "Number of past events to return. Default and maximum: 10,000."),
                 text("after", "Resume after this event ID, like the `Last-Event-ID` header."),
                 flag("follow", "Keep streaming new events until either side disconnects."),
@@ -273,7 +273,11 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
             .answers(200, "The versions.", Schema::of::<Vec<String>>())
             .fails(&[404]),
         It::Help => does("Shows this list").local().answers_in(200, "An HTML page.", &[("text/html", Schema::Text)]),
-        It::Info => does("Shows the server's version and configuration").answers(200, "Server information.", Schema::of::<v2::Info>()),
+        It::Info => does("Shows the server's version and configuration").answers(
+            200,
+            "Server information.",
+            Schema::of::<v2::Info>(),
+        ),
         It::InstanceExec => does("Runs a command in a container over a WebSocket, if the node allows it")
             .query(&[
                 texts("command", "One argument of the command; repeat for each. Default: a shell."),
@@ -289,7 +293,9 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
         It::InstanceExplain => does("Explains an instance's status, or why it terminated")
             .answers(200, "The explanation.", Schema::of::<v3::Account>())
             .fails(&[404]),
-        It::Leader => does("Shows the current leader").answers(200, "The leader.", Schema::of::<v2::LeaderInfo>()).fails(&[404]),
+        It::Leader => {
+            does("Shows the current leader").answers(200, "The leader.", Schema::of::<v2::LeaderInfo>()).fails(&[404])
+        }
         It::LeaderAbdicate => does("Transfers leadership to another server")
             .query(&[text("backup", "A URI. Ignored."), text("restore", "A URI. Ignored.")])
             .answers(200, "Leadership was transferred.", Schema::of::<v2::Message>())
@@ -307,9 +313,9 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
             .query(&[flag("everywhere", "Also end the user's other single sign-on sessions.")])
             .answers_empty(204, "The session has ended.")
             .fails(&[422]),
-        It::SessionGet => {
-            does("Shows the caller's identity and permissions").answers(200, "The session.", Schema::of::<v3::Session>()).fails(&[])
-        }
+        It::SessionGet => does("Shows the caller's identity and permissions")
+            .answers(200, "The session.", Schema::of::<v3::Session>())
+            .fails(&[]),
         It::LoginBegin => does("Starts a single sign-on login in a browser")
             .answers_with(
                 200,
@@ -339,8 +345,11 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
             .query(&[
                 text("user", "Only requests by this user."),
                 flag("denied", "Only denied requests."),
-                text("since", "Only requests at or after this time: a timestamp such as `2026-11-28T12:00:00Z` or a \
-                         duration such as `10m`."),
+                text(
+                    "since",
+                    "Only requests at or after this time: a timestamp such as `2026-11-28T12:00:00Z` or a \
+                         duration such as `10m`.",
+                ),
                 text("tail", "Number of most recent entries to return. Default and maximum: 1000."),
                 flag("own", "Only entries recorded by the server that receives this request."),
             ])
@@ -350,20 +359,17 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
             .reads(Schema::of::<v3::TokenRequest>())
             .answers_with(201, "The token. Its secret is returned only once.", Schema::of::<v3::Token>(), &[LOCATION])
             .fails(&[409]),
-        It::TokenList => {
-            does("Lists tokens without their secrets").answers(200, "The tokens, sorted by name.", Schema::of::<v3::TokenList>())
-        }
-        It::TokenRevoke => does("Revokes a token")
-            .answers_empty(204, "The token is revoked.")
-            .fails(&[404, 409]),
+        It::TokenList => does("Lists tokens without their secrets").answers(
+            200,
+            "The tokens, sorted by name.",
+            Schema::of::<v3::TokenList>(),
+        ),
+        It::TokenRevoke => does("Revokes a token").answers_empty(204, "The token is revoked.").fails(&[404, 409]),
         It::SecretGet => does("Shows a secret's versions and the apps that use it, but never its value")
             .answers(200, "The secret.", Schema::of::<v3::Secret>())
             .fails(&[404]),
-        It::SecretList => does("Lists secrets with their versions and the apps that use them, but never their values").answers(
-            200,
-            "The secrets, sorted by path.",
-            Schema::of::<v3::SecretList>(),
-        ),
+        It::SecretList => does("Lists secrets with their versions and the apps that use them, but never their values")
+            .answers(200, "The secrets, sorted by path.", Schema::of::<v3::SecretList>()),
         It::SecretRemove => does("Removes an unused secret and all its versions")
             .answers_empty(204, "The secret is removed.")
             .fails(&[404, 409]),
@@ -417,10 +423,12 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
         It::VolumeRemove => does("Destroys a retained or unused volume")
             .answers_empty(204, "The volume's node deletes it as soon as no container uses it.")
             .fails(&[404, 405, 409]),
-        It::VolumeRestore => does("Gives retained or unused volumes to an app, and re-creates the app if it was removed")
-            .reads(Schema::of::<v3::VolumeRestoreRequest>())
-            .answers(200, "The volumes are restored.", Schema::of::<v3::VolumeRestore>())
-            .fails(&[403, 404, 409]),
+        It::VolumeRestore => {
+            does("Gives retained or unused volumes to an app, and re-creates the app if it was removed")
+                .reads(Schema::of::<v3::VolumeRestoreRequest>())
+                .answers(200, "The volumes are restored.", Schema::of::<v3::VolumeRestore>())
+                .fails(&[403, 404, 409])
+        }
         It::PerfReportAdd => does("Stores a performance comparison report for an app")
             .reads(Schema::of::<v3::PerfReportRequest>())
             .answers(201, "The report is stored.", Schema::of::<v3::PerfReport>()),
@@ -452,11 +460,13 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
             "The environments, sorted by path.",
             Schema::of::<v3::EnvironmentList>(),
         ),
-        It::EnvironmentPut => does("Creates an environment from copies of a group's apps, updates it, or extends its lifetime")
-            .reads(Schema::of::<v3::EnvironmentRequest>())
-            .answers(200, "The environment is updated; no deployment was needed.", Schema::of::<v3::Environment>())
-            .accepts_order()
-            .fails(&[403, 404, 409]),
+        It::EnvironmentPut => {
+            does("Creates an environment from copies of a group's apps, updates it, or extends its lifetime")
+                .reads(Schema::of::<v3::EnvironmentRequest>())
+                .answers(200, "The environment is updated; no deployment was needed.", Schema::of::<v3::Environment>())
+                .accepts_order()
+                .fails(&[403, 404, 409])
+        }
         It::EnvironmentRemove => does("Removes an environment and everything in it")
             .accepts_order()
             .answers_empty(204, "The environment was empty.")
@@ -475,41 +485,43 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
             .query(&[text("path", "Only locks on this path, its parent groups or its contents.")])
             .answers(200, "The locks, oldest first.", Schema::of::<v3::LockList>())
             .fails(&[422]),
-        It::Logs => does("Returns container logs, merged across instances and nodes, including those of removed containers")
-            .query(&[
-                texts("app", "Logs of this app or pod."),
-                text("group", "Logs of all apps and pods in this group and its subgroups."),
-                text("deployment", "Logs of this deployment's apps since it started."),
-                texts("instance", "Only this instance, by instance ID or task ID."),
-                text("container", "Only this container of a pod."),
-                text(
-                    "since",
-                    "Only lines at or after this time: a timestamp such as `2026-11-28T12:00:00Z` or a duration such \
+        It::Logs => does(
+            "Returns container logs, merged across instances and nodes, including those of removed containers",
+        )
+        .query(&[
+            texts("app", "Logs of this app or pod."),
+            text("group", "Logs of all apps and pods in this group and its subgroups."),
+            text("deployment", "Logs of this deployment's apps since it started."),
+            texts("instance", "Only this instance, by instance ID or task ID."),
+            text("container", "Only this container of a pod."),
+            text(
+                "since",
+                "Only lines at or after this time: a timestamp such as `2026-11-28T12:00:00Z` or a duration such \
                      as `10m`.",
-                ),
-                text("until", "Only lines before this time, in the same format as `since`."),
-                text("tail", "Number of past lines to return, up to 10,000. Default: `all`."),
-                flag("follow", "Keep streaming new lines until either side disconnects."),
-                text("stream", "Only this stream: `stdout` or `stderr`."),
-                text("grep", "Only lines that match this regular expression."),
-                flag("invert", "Only lines that do not match `grep`."),
-                flag("exact", "Return a job's exact output as Base64 chunks, where its node has captured it."),
-                flag("times", "Prefix each text line with its timestamp."),
-                flag("names", "Prefix each text line with its instance."),
-                text("download", "Return a file attachment: `plain` or `gz`."),
-                text("after", "Resume after this event ID, like the `Last-Event-ID` header."),
-            ])
-            .answers_in(
-                200,
-                "Log lines as text, NDJSON, or resumable server-sent events.",
-                &[
-                    ("text/plain", Schema::Text),
-                    ("application/x-ndjson", Schema::of::<v3::LoggedLine>()),
-                    ("text/event-stream", Schema::of::<v3::LogLines>()),
-                    ("application/gzip", Schema::Text),
-                ],
-            )
-            .fails(&[404, 406, 422]),
+            ),
+            text("until", "Only lines before this time, in the same format as `since`."),
+            text("tail", "Number of past lines to return, up to 10,000. Default: `all`."),
+            flag("follow", "Keep streaming new lines until either side disconnects."),
+            text("stream", "Only this stream: `stdout` or `stderr`."),
+            text("grep", "Only lines that match this regular expression."),
+            flag("invert", "Only lines that do not match `grep`."),
+            flag("exact", "Return a job's exact output as Base64 chunks, where its node has captured it."),
+            flag("times", "Prefix each text line with its timestamp."),
+            flag("names", "Prefix each text line with its instance."),
+            text("download", "Return a file attachment: `plain` or `gz`."),
+            text("after", "Resume after this event ID, like the `Last-Event-ID` header."),
+        ])
+        .answers_in(
+            200,
+            "Log lines as text, NDJSON, or resumable server-sent events.",
+            &[
+                ("text/plain", Schema::Text),
+                ("application/x-ndjson", Schema::of::<v3::LoggedLine>()),
+                ("text/event-stream", Schema::of::<v3::LogLines>()),
+                ("application/gzip", Schema::Text),
+            ],
+        )
+        .fails(&[404, 406, 422]),
         It::LoggingGet => does("Shows this server's log levels")
             .local()
             .answers(200, "The level of each logger.", Schema::of::<std::collections::BTreeMap<String, String>>())
@@ -537,7 +549,11 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
         ),
         It::BreakerForce => does("Overrides the node-loss circuit breaker and marks unresponsive nodes as lost")
             .query(&[text("node", "A node to mark as lost; repeatable. Default: all unresponsive nodes.")])
-            .answers(200, "The nodes are marked as lost and their instances will be replaced.", Schema::of::<v3::GivenUp>())
+            .answers(
+                200,
+                "The nodes are marked as lost and their instances will be replaced.",
+                Schema::of::<v3::GivenUp>(),
+            )
             .fails(&[409]),
         It::NodeClose => does("Cordons a node and optionally drains it")
             .reads(Schema::of::<v3::CordonRequest>())
@@ -546,9 +562,7 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
         It::NodeDrain => does("Shows where a drain would move a node's instances, and why any cannot move")
             .answers(200, "The planned or remaining moves.", Schema::of::<v3::Drain>())
             .fails(&[404]),
-        It::NodeOpen => does("Uncordons a node")
-            .answers_empty(204, "The node is uncordoned.")
-            .fails(&[404]),
+        It::NodeOpen => does("Uncordons a node").answers_empty(204, "The node is uncordoned.").fails(&[404]),
         It::NodeDelete => does("Removes a lost node and the records of everything on it")
             .answers_empty(204, "The node is removed.")
             .fails(&[404, 409]),
@@ -586,8 +600,11 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
             .fails(&[404]),
         It::RebalanceEnd => does("Cancels the moves of instances that have no replacement yet")
             .answers_empty(204, "The remaining moves are cancelled."),
-        It::RebalancePlan => does("Shows which instances should move to other nodes, and why any cannot")
-            .answers(200, "The suggested moves.", Schema::of::<v3::Rebalance>()),
+        It::RebalancePlan => does("Shows which instances should move to other nodes, and why any cannot").answers(
+            200,
+            "The suggested moves.",
+            Schema::of::<v3::Rebalance>(),
+        ),
         It::Ready => does("Checks whether this server is ready: it is the leader or knows one")
             .local()
             .answers(200, "The server is ready.", Schema::of::<v2::LeaderInfo>())
@@ -620,7 +637,9 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
             .reads(Schema::of::<Vec<String>>())
             .answers(200, "The killed instances.", Schema::of::<Vec<v2::PodInstance>>())
             .fails(&[404]),
-        It::PodList => does("Lists pod definitions").answers(200, "The pods, sorted by ID.", Schema::of::<Vec<v2::Pod>>()),
+        It::PodList => {
+            does("Lists pod definitions").answers(200, "The pods, sorted by ID.", Schema::of::<Vec<v2::Pod>>())
+        }
         It::PodPut => does("Updates or creates a pod")
             .query(&[FORCE, STRICT])
             .reads(Schema::Pod)
@@ -630,9 +649,11 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
         It::PodStatus => {
             does("Shows a pod with its instances").answers(200, "The pod.", Schema::of::<v2::PodStatus>()).fails(&[404])
         }
-        It::PodStatusList => {
-            does("Lists pods with their instances").answers(200, "The pods, sorted by ID.", Schema::of::<Vec<v2::PodStatus>>())
-        }
+        It::PodStatusList => does("Lists pods with their instances").answers(
+            200,
+            "The pods, sorted by ID.",
+            Schema::of::<Vec<v2::PodStatus>>(),
+        ),
         It::PodVersionGet => {
             does("Shows a stored version of a pod").answers(200, "The version.", Schema::of::<v2::Pod>()).fails(&[404])
         }
@@ -643,7 +664,11 @@ pub(super) fn describe(endpoint: Endpoint) -> Operation {
             .answers_empty(204, "The next launch is not delayed.")
             .fails(&[404]),
         It::QueueList => does("Lists apps that are missing instances, and why")
-            .query(&[words("embed", "Accepted for compatibility with Marathon; Ekiden has no offers.", &["lastUnusedOffers"])])
+            .query(&[words(
+                "embed",
+                "Accepted for compatibility with Marathon; Ekiden has no offers.",
+                &["lastUnusedOffers"],
+            )])
             .answers(200, "The queue.", Schema::of::<v2::Queue>()),
         It::Root => does("Serves the web UI to browsers and redirects other clients to it")
             .local()

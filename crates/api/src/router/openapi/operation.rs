@@ -54,7 +54,10 @@ pub(super) const DEPLOYMENT: (&str, &str) = ("Marathon-Deployment-Id", "The depl
 pub(super) const LOCATION: (&str, &str) = ("Location", "The URL of the new resource.");
 
 const WAIT: [Parameter; 3] = [
-    text("waitForLock", "How long to wait for deployments that lock the app, such as `15m`, instead of failing with 409."),
+    text(
+        "waitForLock",
+        "How long to wait for deployments that lock the app, such as `15m`, instead of failing with 409.",
+    ),
     flag("waitForManual", "Also wait for user locks."),
     text("place", "The queue ticket from the `Ekiden-Place` header of the last 409 response."),
 ];

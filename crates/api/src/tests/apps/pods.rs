@@ -525,7 +525,11 @@ async fn put_replaces_pod_and_keeps_versions() {
     assert_eq!(deployments[0]["id"], deleted.header("marathon-deployment-id"));
     assert_eq!(deployments[0]["currentActions"][0]["action"], "StopPod");
     assert_eq!(get(&world, "/v2/pods/a").await.status, 404);
-    assert_eq!(get(&world, "/v2/pods/a::status").await.json()["status"], "TERMINAL", "visible until all instances have stopped");
+    assert_eq!(
+        get(&world, "/v2/pods/a::status").await.json()["status"],
+        "TERMINAL",
+        "visible until all instances have stopped"
+    );
     world.fake.settle();
     assert_eq!(get(&world, "/v2/pods/a::status").await.status, 404);
     assert_eq!(get(&world, "/v2/pods::status").await.json(), json!([]));
@@ -623,7 +627,9 @@ async fn status_covers_each_container() {
     assert_eq!(serde_json::to_value(&typed[0]).unwrap(), after, "the client's types round-trip");
 
     let instance = world.fake.state().instances().next().unwrap().clone();
-    let Seen::Running { ip, checks, readiness, .. } = Fake::seen_running(false) else { panic!("expected a running instance") };
+    let Seen::Running { ip, checks, readiness, .. } = Fake::seen_running(false) else {
+        panic!("expected a running instance")
+    };
     world.fake.report(&instance, Seen::Running { ip, checks, readiness, health: Health::Failed });
     world.fake.plan();
     let killed = get(&world, "/v2/pods/pay/api::status").await.json();
@@ -663,7 +669,11 @@ async fn kills_pod_instances_by_id() {
 
     let list = json!([before[1], other[0], "a.marathon-12345678-9abc-8def-8123-456789abcdef"]);
     let many = world.ask("DELETE /v2/pods/a::instances", list).await.json();
-    assert_eq!((many.as_array().unwrap().len(), &many[0]["instanceId"]), (1, &json!(before[1])), "only this pod's instances");
+    assert_eq!(
+        (many.as_array().unwrap().len(), &many[0]["instanceId"]),
+        (1, &json!(before[1])),
+        "only this pod's instances"
+    );
     world.fake.settle();
     let after = ids(&get(&world, "/v2/pods/a::status").await.json());
     assert_eq!((after.len(), after.contains(&before[2])), (3, true), "the killed instances are replaced");

@@ -132,10 +132,7 @@ async fn every_route_enforces_role_and_scope() {
             let is_of_groups = ["/v2/groups", "/v3/policies"].iter().any(|it| route.path.starts_with(it));
             let is_far = is_of_groups && !route.path.contains("{id}") && route.method != "GET"
                 || route.endpoint == Endpoint::TokenRevoke;
-            assert!(
-                if may { !is_denied || is_far } else { is_denied },
-                "{line}: {role} of /pay got {status} {text}"
-            );
+            assert!(if may { !is_denied || is_far } else { is_denied }, "{line}: {role} of /pay got {status} {text}");
             assert!(!text.contains(CANARY), "{line}: {role} of /pay sees {text}");
 
             // Outside the scope, nothing is visible or changeable.

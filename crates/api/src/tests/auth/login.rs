@@ -201,7 +201,11 @@ async fn only_originating_browser_can_finish_login() {
     }
     assert!(provider.asked.lock().unwrap().is_empty(), "the provider must not be called");
     provider.knows(&json!({ "nonce": other.told["nonce"] }));
-    assert_eq!(refusal(&browser.come_back(&world, &browser.told["state"]).await).1, "E0138", "the nonce belongs to another login");
+    assert_eq!(
+        refusal(&browser.come_back(&world, &browser.told["state"]).await).1,
+        "E0138",
+        "the nonce belongs to another login"
+    );
 
     let foreign =
         [("content-type", "application/json"), ("origin", "http://evil.example"), ("cookie", &browser.cookie)];
@@ -228,15 +232,15 @@ async fn failed_login_reports_reason() {
             "E0139",
             "no role is granted to the groups 'all', 'x'",
         ),
-        (
-            &|| provider.knows(&with("exp", json!(1_000_000))),
-            500,
-            "E0137",
-            "its clock differs from this server's",
-        ),
+        (&|| provider.knows(&with("exp", json!(1_000_000))), 500, "E0137", "its clock differs from this server's"),
         (&|| provider.knows(&with("aud", json!("other"))), 500, "E0137", "failed verification: Invalid audiences"),
         (&|| provider.knows(&with("email", Value::Null)), 500, "E0137", "did not send the claim 'email'"),
-        (&|| provider.answers(401, json!({ "error": "invalid_client" })), 500, "E0137", "`client_id` or the client secret"),
+        (
+            &|| provider.answers(401, json!({ "error": "invalid_client" })),
+            500,
+            "E0137",
+            "`client_id` or the client secret",
+        ),
         (&|| provider.answers(400, json!({ "error": "invalid_grant" })), 403, "E0138", "log in again"),
         (
             &|| provider.answers(200, json!({ "access_token": "a", "token_type": "Bearer" })),
@@ -269,10 +273,9 @@ async fn reports_unreachable_or_mismatched_provider() {
     let provider = Provider::start().await;
     let nowhere = Provider { issuer: "http://127.0.0.1:1".to_owned(), ..Provider::start().await };
     let slash = Provider { issuer: format!("{}/", provider.issuer), ..Provider::start().await };
-    for (it, status, code, detail) in [
-        (&nowhere, 503, "E0136", "cannot reach Example ID"),
-        (&slash, 500, "E0137", "`issuer` does not match"),
-    ] {
+    for (it, status, code, detail) in
+        [(&nowhere, 503, "E0136", "cannot reach Example ID"), (&slash, 500, "E0137", "`issuer` does not match")]
+    {
         let seen = refusal(&it.world().send("POST /v3/login", &PAGE, "").await);
         assert_eq!((seen.0, seen.1.as_str()), (status, code), "{}", seen.2);
         assert!(seen.2.contains(detail), "{}", seen.2);

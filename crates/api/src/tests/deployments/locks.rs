@@ -174,7 +174,11 @@ async fn waiting_requests_proceed_in_arrival_order() {
     let eve = waits("eve");
     until_waiting(&world, 2).await;
     let others = ask(&world, "zoe", "DELETE /v2/apps/pay/api?force=false", Value::Null).await;
-    assert_eq!((others.status, others.header("ekiden-place")), (409, ""), "a request that does not wait gets no ticket");
+    assert_eq!(
+        (others.status, others.header("ekiden-place")),
+        (409, ""),
+        "a request that does not wait gets no ticket"
+    );
 
     let by =
         async || ask(&world, "zoe", "GET /v2/apps/pay/api", Value::Null).await.json()["app"]["labels"]["by"].clone();

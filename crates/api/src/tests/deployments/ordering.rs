@@ -265,7 +265,10 @@ async fn events(world: &World, path: &str, last: Option<&str>) -> Vec<(String, S
     let response = world.router.clone().oneshot(request.body(Body::empty()).unwrap()).await.unwrap();
     assert_eq!(response.headers()["content-type"], "text/event-stream;charset=UTF-8");
     let body = response.into_body().collect();
-    let body = tokio::time::timeout(Duration::from_secs(20), body).await.expect("the stream should end with the result").unwrap();
+    let body = tokio::time::timeout(Duration::from_secs(20), body)
+        .await
+        .expect("the stream should end with the result")
+        .unwrap();
     let text = String::from_utf8(body.to_bytes().to_vec()).unwrap();
     let field = |frame: &str, name: &str| {
         frame.lines().find_map(|it| it.strip_prefix(name)).unwrap_or_default().trim().to_owned()

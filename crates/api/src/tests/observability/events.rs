@@ -56,7 +56,9 @@ impl Reader {
                 let data = serde_json::from_str(&field("data").unwrap()).unwrap();
                 return Some(Sent { name, id: field("id"), data });
             }
-            let chunk = tokio::time::timeout(Duration::from_secs(5), self.body.next()).await.expect("timed out waiting for an event");
+            let chunk = tokio::time::timeout(Duration::from_secs(5), self.body.next())
+                .await
+                .expect("timed out waiting for an event");
             self.text.push_str(std::str::from_utf8(&chunk?.unwrap()).unwrap());
         }
     }

@@ -71,7 +71,11 @@ async fn resumes_or_sends_reset() {
     world.fake.forget_events();
     let late = world.send(&format!("GET /v3/events?after={before}"), &stream, "").await.text;
     assert!(late.starts_with("event: reset\r\n"), "{late}");
-    assert_eq!(world.send("GET /v3/events", &stream, "").await.text, "", "a request without a cursor gets no reset event");
+    assert_eq!(
+        world.send("GET /v3/events", &stream, "").await.text,
+        "",
+        "a request without a cursor gets no reset event"
+    );
 }
 
 #[test]

@@ -41,7 +41,10 @@ fn world(places: &[&str]) -> World {
 async fn posted(receiver: &mut mpsc::UnboundedReceiver<Value>, through: &str) -> Vec<String> {
     let mut names = Vec::new();
     while names.last().is_none_or(|it| it != through) {
-        let event = tokio::time::timeout(Duration::from_secs(10), receiver.recv()).await.expect("timed out waiting for an event").unwrap();
+        let event = tokio::time::timeout(Duration::from_secs(10), receiver.recv())
+            .await
+            .expect("timed out waiting for an event")
+            .unwrap();
         assert!(event["timestamp"].is_string(), "{event}");
         names.push(event["eventType"].as_str().unwrap().to_owned());
     }

@@ -115,10 +115,7 @@ async fn limits_header_size_and_connections() {
     assert!(served.exchange(&get("/ping", &many)).await.starts_with("HTTP/1.1 431"));
     let long = format!("X: {}\r\n", "y".repeat(100_000));
     let answer = served.exchange(&get("/ping", &long)).await;
-    assert!(
-        answer.is_empty() || answer.starts_with("HTTP/1.1 431"),
-        "expected a close or a 431: {answer}"
-    );
+    assert!(answer.is_empty() || answer.starts_with("HTTP/1.1 431"), "expected a close or a 431: {answer}");
     assert!(served.exchange("nonsense\r\n\r\n").await.starts_with("HTTP/1.1 400"));
 
     let mut first = TcpStream::connect(served.address).await.unwrap();

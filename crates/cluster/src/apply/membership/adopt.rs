@@ -43,7 +43,9 @@ impl Changing<'_> {
         let orphan = node.orphans.get(&instance).ok_or(Rejected::NoOrphan { instance })?;
         let runs = |it: &InstanceId| self.state.instances.get(it).is_some_and(|it| it.is_running());
         let taken = it.ports.iter().zip(spec.run.host_ports()).find_map(|(port, (_, protocol))| {
-            node.port_holder(*port, protocol).filter(runs).map(|holder| format!("its port {port} is in use by {holder}"))
+            node.port_holder(*port, protocol)
+                .filter(runs)
+                .map(|holder| format!("its port {port} is in use by {holder}"))
         });
         let place = it.reservation.and_then(|it| self.state.reservations.get(&it));
         let is_others = place.is_some_and(|it| {

@@ -153,10 +153,7 @@ fn prunes_tree_versions_and_their_tombstones() {
     }
     assert_eq!(cluster.state.tree_versions().count(), cluster::apply::KEPT_TREE_VERSIONS);
     assert!(cluster.state.tree_versions().next().unwrap() > with);
-    assert!(
-        cluster.state.apps_at(&PathId::root(), with).is_empty(),
-        "it is pruned with the last version that had it"
-    );
+    assert!(cluster.state.apps_at(&PathId::root(), with).is_empty(), "it is pruned with the last version that had it");
 }
 
 #[test]

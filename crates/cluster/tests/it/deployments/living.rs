@@ -243,8 +243,13 @@ fn new_health_checks_apply_to_one_instance_first() {
         cluster.put(spec.clone()).unwrap();
         cluster.put(asked(spec, "true")).unwrap();
         let labels = all.iter().map(|it| cluster.state.assignment(cluster.state.instance(*it).unwrap()).spec.unwrap());
-        assert!(labels.into_iter().all(|it| it.policy.labels.contains_key("team")), "other policy changes still apply to all");
-        let [first] = followers(&cluster)[..] else { panic!("expected one instance on trial: {:?}", followers(&cluster)) };
+        assert!(
+            labels.into_iter().all(|it| it.policy.labels.contains_key("team")),
+            "other policy changes still apply to all"
+        );
+        let [first] = followers(&cluster)[..] else {
+            panic!("expected one instance on trial: {:?}", followers(&cluster))
+        };
         assert_eq!(told(&cluster, "true"), 1);
         cluster.wait(60_000);
         assert_eq!(followers(&cluster), [first], "it has not passed them yet");

@@ -265,11 +265,7 @@ fn rollback_pins_and_blocks_next_deploy() {
     cluster.ask_as("anna", Command::RestoreApp { app: id("/pay/api"), version: good, pin, force: false }).unwrap();
     cluster.settle();
     let now = &cluster.app("/pay/api").current.spec;
-    assert_eq!(
-        (now.run.image.as_str(), now.instances),
-        ("web:1", 5),
-        "a rollback keeps the instance count"
-    );
+    assert_eq!((now.run.image.as_str(), now.instances), ("web:1", 5), "a rollback keeps the instance count");
 
     // The pin blocks its owner too, because CI jobs run under users' names.
     for who in ["ci", "anna"] {
@@ -297,10 +293,7 @@ fn rollback_pins_and_blocks_next_deploy() {
     let pin = Arc::clone(cluster.state.pin(&id("/pay/api")).unwrap());
     assert_eq!((pin.pinned, pin.owner.as_str(), cluster.state.locks().count()), (Some(older), "ben", 1));
     cluster.wait(100 * LOCK_MS_MAX);
-    assert!(
-        guard(cluster.ask_as("ci", put(image(app("/pay/api", 3), "web:3")))).is_some(),
-        "a pin does not expire"
-    );
+    assert!(guard(cluster.ask_as("ci", put(image(app("/pay/api", 3), "web:3")))).is_some(), "a pin does not expire");
     cluster.ask_as("ci", Command::Unlock { lock: pin.id, broken: None }).unwrap();
     assert_eq!(guard(cluster.ask_as("ci", put(image(app("/pay/api", 3), "web:3")))), None);
     let never = Command::RestoreApp { app: id("/web"), version: Timestamp(1), pin: None, force: false };

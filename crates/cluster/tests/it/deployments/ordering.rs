@@ -562,7 +562,10 @@ fn app_that_is_ready_early_settles_only_on_its_turn() {
     cluster.obey(Health::Healthy);
     cluster.obey(Health::Healthy);
     let steps = plan(&cluster.state, &mut Agenda::everything(&cluster.state), Moment(cluster.now)).steps;
-    assert!(!steps.iter().any(|it| matches!(it, Step::Settle { .. })), "this step would be rejected and proposed forever: {steps:?}");
+    assert!(
+        !steps.iter().any(|it| matches!(it, Step::Settle { .. })),
+        "this step would be rejected and proposed forever: {steps:?}"
+    );
     assert_eq!(cluster.picture("/web"), "1 new healthy");
 
     cluster.ask(Command::PutApps { apps: vec![(app("/db", 1), Expect::Any)], force: true }).unwrap();

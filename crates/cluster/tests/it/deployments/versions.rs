@@ -66,7 +66,10 @@ fn scaling_checks_existence_and_version() {
     cluster.apply(scale("/web", 2, Expect::Version(first))).unwrap();
     let apps = vec![Scaling { app: id("/web"), instances: 3, expect: Expect::Any }];
     let locked = Command::ScaleApps { apps, force: false };
-    assert!(matches!(cluster.apply(locked), Err(Rejected::Locked { .. })), "scaling waits for deployments like any change");
+    assert!(
+        matches!(cluster.apply(locked), Err(Rejected::Locked { .. })),
+        "scaling waits for deployments like any change"
+    );
 }
 
 #[test]

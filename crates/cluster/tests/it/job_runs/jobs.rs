@@ -191,7 +191,9 @@ fn retries_up_to_limit_without_overlap() {
     let node = cluster.state.instance(instance(&cluster, "/load")).unwrap().node.clone();
     cluster.obey(Health::Healthy);
     cluster.ask(Command::Lose { node }).unwrap();
-    let Some(Outcome::Failed { reason, .. }) = outcome(&cluster, &applied) else { panic!("the deployment should have failed") };
+    let Some(Outcome::Failed { reason, .. }) = outcome(&cluster, &applied) else {
+        panic!("the deployment should have failed")
+    };
     assert!(reason.starts_with("run 1 of job /load failed: node n"), "{reason}");
     assert_eq!((cluster.wanted("/load"), past(&cluster, "/load")), (Vec::new(), vec!["deployed failed".to_owned()]));
 }

@@ -14,7 +14,11 @@ fn crashed_instance_is_replaced_and_recorded() {
     cluster.wait(5_000);
     let victim = cluster.wanted("/web")[0];
     cluster.crash(victim);
-    assert_eq!(cluster.picture("/web"), "1 new healthy, 1 new staging, 1 new stopping", "a long-lived instance is replaced immediately");
+    assert_eq!(
+        cluster.picture("/web"),
+        "1 new healthy, 1 new staging, 1 new stopping",
+        "a long-lived instance is replaced immediately"
+    );
     let failure = cluster.app("/web").last_failure.clone().unwrap();
     assert_eq!((failure.instance, failure.kind, &*failure.message), (victim, EndKind::Failed, "exit code 1"));
     cluster.settle();
@@ -291,7 +295,11 @@ fn heartbeat_timeout_never_loses_most_nodes_at_once() {
     };
     assert_eq!(lost(&[0, 1, 2, 3], 0, 10_000), [], "a new leader waits");
     assert_eq!(lost(&[0, 1, 2, 3], 10_000, 11_000), [names[4].clone()]);
-    assert_eq!(lost(&[0, 1], 11_000, 30_000), [], "three of five at once: the leader may be the one that is partitioned");
+    assert_eq!(
+        lost(&[0, 1], 11_000, 30_000),
+        [],
+        "three of five at once: the leader may be the one that is partitioned"
+    );
     assert_eq!(lost(&[0, 1, 2, 3], 100_000, 100_500), [], "timers restart after the leader itself stalls");
 }
 
@@ -362,7 +370,8 @@ fn unreplaced_instances_resume_when_their_node_returns() {
     cluster.ask(Command::Lose { node: NodeId::new("n2") }).unwrap();
     cluster.wait(3_600_000);
     assert_eq!(cluster.wanted("/web"), before, "there is no capacity for replacements");
-    let waiting = explain::app(&cluster.state, cluster.app("/web"), Moment(cluster.now)).expect("the wait is explained");
+    let waiting =
+        explain::app(&cluster.state, cluster.app("/web"), Moment(cluster.now)).expect("the wait is explained");
     assert_eq!(waiting.count, 2);
     // Capacity for one of the two.
     let mut third = node("n3", &[]);

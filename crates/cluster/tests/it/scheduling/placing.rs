@@ -220,7 +220,10 @@ fn tcp_and_udp_ports_are_held_separately() {
     assert_eq!(waits.nodes[0].1, Reason::InsufficientPorts);
 
     for id in ["/tcp", "/udp"] {
-        assert!(cluster.picture("/both").is_empty() && cluster.picture("/pair").is_empty(), "only one protocol is free");
+        assert!(
+            cluster.picture("/both").is_empty() && cluster.picture("/pair").is_empty(),
+            "only one protocol is free"
+        );
         cluster.ask(Command::RemoveApp { app: crate::support::id(id), force: false }).unwrap();
         cluster.obey(Health::Healthy);
     }

@@ -63,7 +63,10 @@ fn throttles_replacements_on_overloaded_node() {
     assert_eq!(there(&cluster).1, 3);
     cluster.wait(PAUSE_MS);
     let (run, _) = there(&cluster);
-    assert!(well.iter().all(|it| run.contains(it)) && !ill.iter().any(|it| run.contains(it)), "four failures are below the threshold");
+    assert!(
+        well.iter().all(|it| run.contains(it)) && !ill.iter().any(|it| run.contains(it)),
+        "four failures are below the threshold"
+    );
 }
 
 #[test]

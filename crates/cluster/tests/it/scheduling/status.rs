@@ -130,7 +130,11 @@ fn start_failure_is_delayed_until_it_starts() {
         while cluster.wanted("/web").is_empty() {
             cluster.wait(100);
         }
-        assert_eq!((said(&cluster, "/web"), of(&cluster, "/web").restarts), ("delayed image".to_owned(), n), "during a retry");
+        assert_eq!(
+            (said(&cluster, "/web"), of(&cluster, "/web").restarts),
+            ("delayed image".to_owned(), n),
+            "during a retry"
+        );
     }
     cluster.settle();
     cluster.wait(5_000);

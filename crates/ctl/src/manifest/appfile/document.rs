@@ -90,7 +90,8 @@ fn named(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Named {
         Data::List(items) => return items.into_iter().flat_map(alone).collect(),
         Data::Map(ref fields) => fields,
         _ => {
-            faults.push(Fault::new(root.at, format!("expected apps, but the file contains {}", root.kind())).hint(FORM));
+            faults
+                .push(Fault::new(root.at, format!("expected apps, but the file contains {}", root.kind())).hint(FORM));
             return Named::new();
         }
     };

@@ -196,7 +196,8 @@ impl App<'_> {
         {
             if let Some(list) = self.get("ports").map(|it| it.at) {
                 let hint = "write `ports: { http: 8080 }`";
-                self.faults.push(Fault::new(list, "`ports` must be a map of named ports when `image` is used").hint(hint));
+                self.faults
+                    .push(Fault::new(list, "`ports` must be a map of named ports when `image` is used").hint(hint));
             }
             self.put("image", image.at, &["container", "docker", "image"], name);
             if self.get("container").and_then(|it| it.get("type")).is_none() {
@@ -487,7 +488,10 @@ impl App<'_> {
                         let among = words(&value.node);
                         let (operator, text) = match (name, &among[..]) {
                             (_, []) => {
-                                self.fault(value.node.at, format!("`{}` must be a value or a list of values", value.name));
+                                self.fault(
+                                    value.node.at,
+                                    format!("`{}` must be a value or a list of values", value.name),
+                                );
                                 continue;
                             }
                             ("max", [one, ..]) => ("MAX_PER", one.clone()),
@@ -527,7 +531,12 @@ impl App<'_> {
                     && let Some(time) = self.read(at, units::whole_seconds(text.trim()))
                 {
                     if time.as_u64() < before {
-                        self.fault(at, format!("the maximum in `{written}` is less than the minimum; write a range such as 1s..5m"));
+                        self.fault(
+                            at,
+                            format!(
+                                "the maximum in `{written}` is less than the minimum; write a range such as 1s..5m"
+                            ),
+                        );
                     }
                     before = time.as_u64();
                     self.put("restart", it.at, &[field], Node::number(at, time));

@@ -18,10 +18,7 @@ pub(super) const APP: &[Name] = &[
     ("run", "Overrides the image's command: a shell command or a list of arguments."),
     ("network", "`bridge`, `host`, or the name of a Docker network."),
     ("ports", "Ports by name: `http: 8080`, `dns: 53/udp`, or a map."),
-    (
-        "health",
-        "The health check: a path such as `/healthz`, a map, or a list of maps.",
-    ),
+    ("health", "The health check: a path such as `/healthz`, a map, or a list of maps."),
     ("volumes", "Volumes, by name."),
     ("place", "Placement constraints."),
     ("update", "Rolling update settings."),
@@ -88,8 +85,10 @@ pub(super) const UPDATE: &[Name] = &[
 ];
 
 /// The launch backoff.
-pub(super) const RESTART: &[Name] =
-    &[("backoff", "The initial and maximum delay: `1s..5m`."), ("factor", "The factor by which the delay grows after each failure.")];
+pub(super) const RESTART: &[Name] = &[
+    ("backoff", "The initial and maximum delay: `1s..5m`."),
+    ("factor", "The factor by which the delay grows after each failure."),
+];
 
 /// Data snapshot settings.
 pub(super) const DATA: &[Name] = &[

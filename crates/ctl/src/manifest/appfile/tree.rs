@@ -279,7 +279,9 @@ fn not_yaml(err: &serde_saphyr::Error) -> Fault {
             let name = why.strip_prefix("duplicate mapping key: ").and_then(|it| it.split(',').next());
             format!("`{}` is defined twice", name.unwrap_or("a field"))
         }
-        serde_saphyr::Error::MultipleDocuments { .. } => "multiple YAML documents are not supported; use one file for each".to_owned(),
+        serde_saphyr::Error::MultipleDocuments { .. } => {
+            "multiple YAML documents are not supported; use one file for each".to_owned()
+        }
         _ => format!("invalid YAML: {why}"),
     };
     Fault::new(Place { length: place.length.max(1), ..place }, what)

@@ -84,7 +84,9 @@ pub(super) fn share(node: &Node, of: Of, instances: u64) -> Result<Number, Strin
     let Data::Number(number) = &node.data else { return Err(wrong()) };
     let n = number.as_u64().ok_or_else(wrong)?;
     if n > instances {
-        return Err(format!("must not exceed the app's {instances} instances; use a smaller number or a percentage such as 100%"));
+        return Err(format!(
+            "must not exceed the app's {instances} instances; use a smaller number or a percentage such as 100%"
+        ));
     }
     if instances == 0 {
         return part(if of == Of::Kept { 0 } else { WHOLE });
@@ -136,7 +138,11 @@ mod tests {
                 let part = |of| read(|it| share(it, of, instances), &n.to_string()).unwrap();
                 // `UpgradeStrategy` rounds the minimum up and the surplus down.
                 let millionths = |it: f64| (it * 1e6).round() as u64;
-                assert_eq!((instances * millionths(part(Of::Kept))).div_ceil(1_000_000), n, "minimum {n} of {instances}");
+                assert_eq!(
+                    (instances * millionths(part(Of::Kept))).div_ceil(1_000_000),
+                    n,
+                    "minimum {n} of {instances}"
+                );
                 assert_eq!(instances * millionths(part(Of::Added)) / 1_000_000, n, "surplus {n} of {instances}");
             }
         }

@@ -155,8 +155,10 @@ impl App<'_> {
             match (key.name.as_str(), key.node.as_written()) {
                 ("condition", Some("any")) => {}
                 ("condition" | "max_attempts", _) => {
-                    self.log
-                        .differs(key.at, "an app is always restarted when it exits, with a growing delay after failures");
+                    self.log.differs(
+                        key.at,
+                        "an app is always restarted when it exits, with a growing delay after failures",
+                    );
                 }
                 ("delay", _) => match time(&key.node) {
                     Some(delay) => self.put("restart", json!({ "backoff": delay })),
@@ -194,15 +196,15 @@ impl App<'_> {
             self.log.taken(key);
             match (key.name.as_str(), key.node.as_written()) {
                 ("order", Some("start-first")) if has_data => {
-                    self.log.differs(key.at, "the old instance stops first, because its replacement takes over its volumes");
+                    self.log.differs(
+                        key.at,
+                        "the old instance stops first, because its replacement takes over its volumes",
+                    );
                 }
                 ("parallelism" | "order", _) | ("failure_action", Some("pause")) => {}
                 ("failure_action", Some("rollback")) => drop(update.insert("autoRollback".to_owned(), true.into())),
                 ("failure_action" | "max_failure_ratio", _) => {
-                    self.log.differs(
-                        key.at,
-                        "if an instance fails, the deployment waits, and fails at its deadline",
-                    );
+                    self.log.differs(key.at, "if an instance fails, the deployment waits, and fails at its deadline");
                 }
                 ("monitor", _) => match time(&key.node) {
                     Some(it) => drop(update.insert("minLive".to_owned(), it.into())),
@@ -210,10 +212,7 @@ impl App<'_> {
                 },
                 ("delay", _) if seconds(&key.node) == Some(0) => {}
                 ("delay", _) => {
-                    self.log.differs(
-                        key.at,
-                        "the update continues once the new instances have been up for `minLive`",
-                    );
+                    self.log.differs(key.at, "the update continues once the new instances have been up for `minLive`");
                 }
                 _ => self.not_understood(key),
             }

@@ -37,18 +37,15 @@ impl App<'_> {
             match (mount.kind.as_str(), &mount.source) {
                 ("volume", Some(source)) => self.volume(&mount, source),
                 ("volume", None) => {
-                    let what = format!(
-                        "{} is an anonymous volume, so its data is removed with the container",
-                        mount.target
-                    );
+                    let what =
+                        format!("{} is an anonymous volume, so its data is removed with the container", mount.target);
                     self.log.differs(mount.at, what);
                 }
                 ("bind", Some(source)) => self.directory(&mount, source),
                 ("tmpfs", _) => self.parameters.push(("tmpfs", mount.target)),
                 (kind, _) => {
                     let key = Field { name: "volumes".to_owned(), at: mount.at, node: it.clone() };
-                    let what =
-                        format!("mounts of type `{kind}` are not supported; add {} to the image", mount.target);
+                    let what = format!("mounts of type `{kind}` are not supported; add {} to the image", mount.target);
                     self.left(&key, what);
                 }
             }
@@ -67,7 +64,8 @@ impl App<'_> {
                         for it in it.node.fields().unwrap_or_default() {
                             match it.name.as_str() {
                                 "create_host_path" | "nocopy" | "labels" | "recursive" => {
-                                    self.log.differs(it.at, "Ekiden mounts the source as it is and copies nothing into it");
+                                    self.log
+                                        .differs(it.at, "Ekiden mounts the source as it is and copies nothing into it");
                                 }
                                 _ => self.left(it, "a volume is always mounted whole, and only for its own container"),
                             }

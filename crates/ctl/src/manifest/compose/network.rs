@@ -194,8 +194,7 @@ impl App<'_> {
             self.ask(*at, "ports", what);
         }
         if !fixed.is_empty() && !self.fields.contains_key("health") {
-            let what =
-                "Without a health check, an instance counts as healthy as soon as it starts. Add `health: \
+            let what = "Without a health check, an instance counts as healthy as soon as it starts. Add `health: \
                  { http: / }` to check it first.";
             self.words.push(("ports", what.to_owned()));
         }

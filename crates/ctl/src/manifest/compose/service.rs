@@ -210,7 +210,9 @@ impl<'a> App<'a> {
             // Handled later, together with related keys.
             "command" | "entrypoint" | "environment" | "env_file" | "ports" | "expose" | "networks"
             | "network_mode" | "hostname" => {}
-            "healthcheck" if self.is_job() => self.log.differs(key.at, "jobs have no health check; exit code 0 means success"),
+            "healthcheck" if self.is_job() => {
+                self.log.differs(key.at, "jobs have no health check; exit code 0 means success")
+            }
             "healthcheck" => self.health(node),
             "depends_on" => self.dependencies(node),
             "deploy" => self.deploy(node),
@@ -238,7 +240,10 @@ impl<'a> App<'a> {
             },
             "oom_score_adj" => match node.as_written() {
                 Some(it) if it.starts_with('-') => {
-                    self.left(key, "negative values are not supported; the node decides what to protect from the OOM killer");
+                    self.left(
+                        key,
+                        "negative values are not supported; the node decides what to protect from the OOM killer",
+                    );
                 }
                 _ => self.option("oom-score-adj", node),
             },
@@ -254,11 +259,17 @@ impl<'a> App<'a> {
             "platform" => self.log.differs(key.at, "images run on the node's platform; select nodes with `place`"),
             "pull_policy" | "pull_refresh_after" => self.pull(key),
             "privileged" => {
-                self.left(key, "it gives full control of the node; if an operator allows `privileged`, set `container: { \
-                         docker: { privileged: true } }`");
+                self.left(
+                    key,
+                    "it gives full control of the node; if an operator allows `privileged`, set `container: { \
+                         docker: { privileged: true } }`",
+                );
             }
             "pid" | "ipc" => {
-                self.left(key, "each container has its own namespace; run programs that must see each other in one pod");
+                self.left(
+                    key,
+                    "each container has its own namespace; run programs that must see each other in one pod",
+                );
             }
             "use_api_socket" => self.left(key, SOCKET),
             name if SILENT.contains(&name) => {}

@@ -87,7 +87,11 @@ fn every_compose_key_is_imported_or_reported_with_its_line() {
         for it in remarks.iter().filter(|it| it.key == way) {
             assert_eq!((it.at.line, it.at.column), (number, 5), "{key}");
             assert!(!it.what.contains("no such key"), "{key}");
-            assert_eq!(it.what.is_empty(), it.fate == Fate::Taken, "`{key}` needs advice exactly if it is not imported as is");
+            assert_eq!(
+                it.what.is_empty(),
+                it.fate == Fate::Taken,
+                "`{key}` needs advice exactly if it is not imported as is"
+            );
             left.extend((it.fate == Fate::Left).then_some(key));
         }
     }

@@ -48,7 +48,9 @@ impl Breaker {
             Self::Force(force) => return force.run(session, &it).await,
         }
         if it.open {
-            session.note("   if the network is down: fix it; nothing has been changed, and the nodes return within seconds");
+            session.note(
+                "   if the network is down: fix it; nothing has been changed, and the nodes return within seconds",
+            );
             session.note("   if only the leader is cut off: run `ekiden leader step-down`");
             session.note("   if the nodes are lost: run `ekiden breaker force` to replace their instances");
         }
@@ -79,7 +81,11 @@ fn not_marked_lost(nodes: &[String], why: &str) -> Error {
 
 fn tell(session: &mut Session<'_>, it: &v3::Breaker) {
     let Some(since) = &it.since else {
-        return session.note_toned("✓ ", Tone::Good, "the breaker is closed: unresponsive nodes are marked lost automatically");
+        return session.note_toned(
+            "✓ ",
+            Tone::Good,
+            "the breaker is closed: unresponsive nodes are marked lost automatically",
+        );
     };
     let n = text::count(it.n_instances as usize, "instance");
     let (silent, all) = (it.silent.len(), it.n_nodes);

@@ -47,7 +47,12 @@ fn find(list: &v3::OrphanList, typed: &[String]) -> Result<Vec<String>> {
                 let unknown = Error::new(Kind::NotFound, format!("orphan `{typed}` not found"));
                 return Err(unknown.hint("list orphans with `ekiden orphan list`"));
             }
-            _ => return Err(Error::new(Kind::Usage, format!("`{typed}` is ambiguous: it matches {} orphans", found.len()))),
+            _ => {
+                return Err(Error::new(
+                    Kind::Usage,
+                    format!("`{typed}` is ambiguous: it matches {} orphans", found.len()),
+                ));
+            }
         }
     }
     Ok(ids)

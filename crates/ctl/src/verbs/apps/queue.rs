@@ -32,8 +32,7 @@ impl Queue {
             }
         }
         if all.len() > EXPLAINED_MAX {
-            session
-                .note(&format!("run `ekiden explain APP` for each of the other {}", all.len() - EXPLAINED_MAX));
+            session.note(&format!("run `ekiden explain APP` for each of the other {}", all.len() - EXPLAINED_MAX));
         }
         Ok(())
     }

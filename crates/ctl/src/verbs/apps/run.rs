@@ -95,7 +95,9 @@ impl Run {
         let (app, _) = session.ask::<AppSummary>(Request::get(format!("/v3/apps{id}"))).await?;
         let Some(job) = app.job else {
             let err = Error::new(Kind::Usage, format!("{id} is not a job"));
-            return Err(err.hint(format!("to run a one-off command with its configuration, use `ekiden run {id} -- COMMAND`")));
+            return Err(
+                err.hint(format!("to run a one-off command with its configuration, use `ekiden run {id} -- COMMAND`"))
+            );
         };
         if let Some(run) = job.run.filter(|_| !self.force) {
             let what = format!("run {} of {id} has been in progress since {}", run.number, run.started_at);

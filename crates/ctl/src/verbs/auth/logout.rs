@@ -21,8 +21,7 @@ impl Logout {
         let (who, _) = session.ask::<v3::Session>(Request::get("/v3/session")).await?;
         match who.name {
             Some(name) if !who.of_login => {
-                let err =
-                    Error::new(Kind::Usage, format!("{name} is using an API token, not a login session"));
+                let err = Error::new(Kind::Usage, format!("{name} is using an API token, not a login session"));
                 let name = text::shell_word(&name);
                 return Err(err.hint(format!("an admin can revoke it with `ekiden token revoke {name}`")));
             }

@@ -57,8 +57,7 @@ impl Lock {
             // Renewing a lock needs no reason, and only the server knows whether this is a renewal.
             let is_silent = self.terms.reason.as_ref().is_none_or(|it| it.trim().is_empty());
             if is_silent && err.violations.iter().any(|(path, _)| path == "/reason") {
-                return Error::new(Kind::Usage, "a new lock requires a reason")
-                    .hint("use --reason");
+                return Error::new(Kind::Usage, "a new lock requires a reason").hint("use --reason");
             }
             err
         })

@@ -73,8 +73,10 @@ impl Exec {
         match (ended.exit_code, ended.message) {
             (Some(0), _) => Ok(()),
             (Some(code), _) => Err(Error::new(Kind::Inside(code.clamp(1, 255) as u8), "")),
-            (None, why) => Err(Error::new(Kind::Unreachable, why.unwrap_or_else(|| "the connection was lost".to_owned()))
-                .hint("the command was terminated")),
+            (None, why) => {
+                Err(Error::new(Kind::Unreachable, why.unwrap_or_else(|| "the connection was lost".to_owned()))
+                    .hint("the command was terminated"))
+            }
         }
     }
 
@@ -98,7 +100,9 @@ impl Exec {
             let ids = || tasks.tasks.iter().map(|it| &it.id).filter(|it| it.ends_with(typed));
             match (ids().next(), ids().count()) {
                 (Some(id), 1) => return Ok(id.clone()),
-                (Some(_), n) => return Err(Error::new(Kind::Usage, format!("`{typed}` is ambiguous: it matches {n} tasks"))),
+                (Some(_), n) => {
+                    return Err(Error::new(Kind::Usage, format!("`{typed}` is ambiguous: it matches {n} tasks")));
+                }
                 (None, _) => {}
             }
         }
@@ -117,7 +121,9 @@ impl Exec {
         }
         super::logs::exists(session, &app).await?;
         let err = Error::new(Kind::NotFound, format!("{app} has no running instances"));
-        Err(err.hint(format!("run `ekiden explain {app}` for the cause, or `ekiden logs {app}` for the last instance's logs")))
+        Err(err.hint(format!(
+            "run `ekiden explain {app}` for the cause, or `ekiden logs {app}` for the last instance's logs"
+        )))
     }
 
     /// Forwards input and output until the command exits.

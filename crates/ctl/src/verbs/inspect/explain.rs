@@ -56,7 +56,9 @@ impl Explain {
         }
         if self.id.strip_prefix('E').is_some_and(|it| it.parse::<u32>().is_ok()) {
             let err = Error::new(Kind::NotFound, format!("unknown error code {}", self.id));
-            return Err(err.hint("if a server returned it, this CLI is older than the server; compare them with `ekiden version`"));
+            return Err(err.hint(
+                "if a server returned it, this CLI is older than the server; compare them with `ekiden version`",
+            ));
         }
         let paths = match Subject::of(&self.id) {
             Subject::App(path) => vec![path],

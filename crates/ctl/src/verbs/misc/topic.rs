@@ -22,7 +22,8 @@ pub(crate) fn exit_codes() -> String {
 /// Returns the text of `ekiden help app-file`.
 pub(crate) fn app_file() -> String {
     let mut text = "An app file defines apps in YAML or JSON. It accepts every Marathon app field, plus these short \
-             forms:\n\n".to_owned();
+             forms:\n\n"
+        .to_owned();
     for (place, names) in appfile::names() {
         writeln!(text, "{place}").expect("writing to a String cannot fail");
         for (name, what) in names {

@@ -202,7 +202,11 @@ async fn diverged_server_exits() {
     compare().await.unwrap();
     let mut watch = first.control.replica().watch();
     let all_said = |it: &replica::Seen<Arc<State>>| it.view.comparison().sums.len() == 3;
-    let seen = tokio::time::timeout(PATIENCE, watch.wait_for(all_said)).await.expect("all servers report a checksum").unwrap().clone();
+    let seen = tokio::time::timeout(PATIENCE, watch.wait_for(all_said))
+        .await
+        .expect("all servers report a checksum")
+        .unwrap()
+        .clone();
     let sums: std::collections::BTreeSet<_> = seen.view.comparison().sums.values().copied().collect();
     assert_eq!(sums.len(), 1, "the checksums match: {:?}", seen.view.comparison());
 

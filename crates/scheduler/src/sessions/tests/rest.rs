@@ -74,10 +74,12 @@ fn replaced_instance_runs_until_replacement_is_healthy() {
     };
     execute(&mut desk);
     assert_eq!(desk.state.active_deployments().count(), 0);
-    let lost = desk.state.instances().find(|it| it.node == NodeId::new("n1")).expect("instances are spread across nodes").id;
+    let lost =
+        desk.state.instances().find(|it| it.node == NodeId::new("n1")).expect("instances are spread across nodes").id;
     desk.apply(Command::Lose { node: NodeId::new("n1") });
     execute(&mut desk);
-    let successor = desk.state.instances().map(|it| it.id).find(|it| !all.contains(it)).expect("the instance is replaced");
+    let successor =
+        desk.state.instances().map(|it| it.id).find(|it| !all.contains(it)).expect("the instance is replaced");
 
     desk.apply(Command::Register { node: node(1) });
     let link = desk.joined(1);

@@ -63,10 +63,7 @@ pub(super) fn in_file_terms(message: &str) -> String {
         return message.to_owned();
     }
     let message = message
-        .replace(
-            "set a 'hostPort'",
-            "set a fixed host port, as in `ports: { NAME: { port: 5432, host: 15432 } }`",
-        )
+        .replace("set a 'hostPort'", "set a fixed host port, as in `ports: { NAME: { port: 5432, host: 15432 } }`")
         .replace("a network of mode 'container/bridge'", "`network: bridge`")
         .replace("use mode 'host' or 'container/bridge'", "use `network: host` or `network: bridge`");
     KEYS.iter().fold(message, |message, (field, key)| message.replace(field, key))

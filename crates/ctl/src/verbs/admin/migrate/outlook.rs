@@ -153,7 +153,12 @@ impl Outlook {
             tell(&pod.id, (tone, it.action.as_str()), &more, &diff::lines(&it.diff));
         }
         for it in &self.kept {
-            tell(&it.id, (Tone::Busy, "differs"), "  and is left unchanged; use --update to change it", &diff::lines(&it.diff));
+            tell(
+                &it.id,
+                (Tone::Busy, "differs"),
+                "  and is left unchanged; use --update to change it",
+                &diff::lines(&it.diff),
+            );
         }
         for it in &self.refused {
             tell(&it.id, (Tone::Bad, "rejected"), "", &it.why);

@@ -21,7 +21,8 @@ impl Inspect {
         let bytes = if file == "-" { session.stdin() } else { std::fs::read(session.path(file)) };
         let bytes = bytes.map_err(|err| Error::new(Kind::NotFound, format!("cannot read {file}: {err}")))?;
         let saved = snapshot::read(&bytes);
-        let saved = saved.map_err(|err| Error::new(Kind::Invalid, format!("{file} is not a usable snapshot: {err}")))?;
+        let saved =
+            saved.map_err(|err| Error::new(Kind::Invalid, format!("{file} is not a usable snapshot: {err}")))?;
         let content = saved.content();
         if session.is_json() {
             return session.json(&content);

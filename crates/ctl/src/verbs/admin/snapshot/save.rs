@@ -27,7 +27,8 @@ impl Save {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let bytes = session.download(&Request::get("/v3/snapshot")).await?;
         let read = snapshot::read(&bytes);
-        let saved = read.map_err(|err| Error::new(Kind::Unexpected, format!("the server sent an invalid snapshot: {err}")))?;
+        let saved =
+            read.map_err(|err| Error::new(Kind::Unexpected, format!("the server sent an invalid snapshot: {err}")))?;
         if self.file == "-" {
             return session.raw(&bytes).map_err(|it| it.fail_on_closed_pipe("the snapshot is incomplete"));
         }

@@ -42,8 +42,7 @@ impl List {
             table.row(row(session, app));
         }
         let is_filtered = self.id.is_some() || self.label.is_some();
-        let nothing =
-            if is_filtered { "No apps match." } else { "No apps. Create one with `ekiden deploy FILE`." };
+        let nothing = if is_filtered { "No apps match." } else { "No apps. Create one with `ekiden deploy FILE`." };
         session.table(&table, nothing)
     }
 }

@@ -79,8 +79,9 @@ struct Assignment {
 
 impl Assignment {
     fn parse(typed: &str) -> Result<Self> {
-        let wrong =
-            |why: &str| Error::new(Kind::Usage, format!("`{typed}` {why}")).hint("use a form such as cpus=0.5 or env.FOO=bar");
+        let wrong = |why: &str| {
+            Error::new(Kind::Usage, format!("`{typed}` {why}")).hint("use a form such as cpus=0.5 or env.FOO=bar")
+        };
         let (key, value) = typed.split_once('=').ok_or_else(|| wrong("is not of the form KEY=VALUE"))?;
         let key = if key == "image" { "container.docker.image" } else { key };
         // Variable and label names may contain dots.

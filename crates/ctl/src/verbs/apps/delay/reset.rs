@@ -20,7 +20,9 @@ impl Reset {
         let id = text::app_id(&self.id);
         let told = session.tell_empty(Request::delete(format!("/v2/queue{id}/delay"))).await;
         told.map_err(|err| match err.kind {
-            Kind::NotFound => err.hint("only apps and pods that are missing instances have a backoff; list them with `ekiden queue`"),
+            Kind::NotFound => {
+                err.hint("only apps and pods that are missing instances have a backoff; list them with `ekiden queue`")
+            }
             _ => err,
         })?;
         session.note(&format!("reset the backoff of {id}"));

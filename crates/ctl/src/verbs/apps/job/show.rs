@@ -23,7 +23,9 @@ impl Show {
         let id = text::app_id(&self.id);
         let (app, value) = session.ask::<AppSummary>(Request::get(format!("/v3/apps{id}"))).await?;
         let Some(job) = app.job else {
-            return Err(Error::new(Kind::NotFound, format!("{id} is not a job")).hint("list jobs with `ekiden job list`"));
+            return Err(
+                Error::new(Kind::NotFound, format!("{id} is not a job")).hint("list jobs with `ekiden job list`")
+            );
         };
         if session.is_json() {
             return session.json(&value["job"]);

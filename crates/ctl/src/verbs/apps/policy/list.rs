@@ -16,8 +16,7 @@ impl List {
     pub(crate) async fn run(session: &mut Session<'_>) -> Result<()> {
         let (list, value) = session.ask::<v3::RunPolicyList>(Request::get("/v3/policies")).await?;
         let rows = (&["GROUP", "RULES"][..], row);
-        let nothing =
-            "No run policies, so apps can use anything that the nodes allow. Create one with `ekiden policy set \
+        let nothing = "No run policies, so apps can use anything that the nodes allow. Create one with `ekiden policy set \
              GROUP`.";
         session.list((&list.policies, &value["policies"]), |_| true, rows, nothing)
     }

@@ -19,7 +19,8 @@ pub struct Rm {
 impl Rm {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let id = text::app_id(&self.id);
-        session.confirm(&format!("Remove the run policy of {id}? Its restrictions and quotas will no longer apply."))?;
+        session
+            .confirm(&format!("Remove the run policy of {id}? Its restrictions and quotas will no longer apply."))?;
         session.tell_empty(Request::delete(path(&self.id))).await?;
         session.note(&format!("{id}  run policy removed"));
         change::done(session, "removed")

@@ -41,7 +41,12 @@ impl Kill {
                     apps.push(task.app_id.clone());
                 }
                 [] => return Err(super::unknown(typed)),
-                _ => return Err(Error::new(Kind::Usage, format!("`{typed}` is ambiguous: it matches {} tasks", found.len()))),
+                _ => {
+                    return Err(Error::new(
+                        Kind::Usage,
+                        format!("`{typed}` is ambiguous: it matches {} tasks", found.len()),
+                    ));
+                }
             }
         }
         if self.wipe {

@@ -46,11 +46,14 @@ impl Create {
         if session.is_json() {
             return session.json(&value).map_err(lost);
         }
-        let token =
-            made.token.ok_or_else(|| Error::new(Kind::Unexpected, "the server created the token but did not return it"))?;
+        let token = made
+            .token
+            .ok_or_else(|| Error::new(Kind::Unexpected, "the server created the token but did not return it"))?;
         let until = made.until.map_or_else(|| "with no expiry".to_owned(), |it| format!("valid until {it}"));
-        session
-            .note(&format!("Created a token for {} with role {} on {}, {until}. It will not be shown again:", made.name, made.role, made.scope));
+        session.note(&format!(
+            "Created a token for {} with role {} on {}, {until}. It will not be shown again:",
+            made.name, made.role, made.scope
+        ));
         session.data(&format!("{}\n", text::line(&token))).map_err(lost)
     }
 }

@@ -47,7 +47,8 @@ async fn run(line: &str, dir: &Path) -> Result<Vec<Reading>> {
     let took = group.ended(began).await.map_err(failed)?;
     let pid = group.0.as_raw_nonzero().get().unsigned_abs();
     drop(group);
-    let used = try_wait4_pid(pid).map_err(failed)?.ok_or_else(|| failed(io::Error::other("the process has not exited")))?;
+    let used =
+        try_wait4_pid(pid).map_err(failed)?.ok_or_else(|| failed(io::Error::other("the process has not exited")))?;
     let said = Said::read(&mut output).map_err(failed)?;
     if !used.status.success() {
         let err = Error::new(Kind::Unexpected, format!("`{line}` failed: {}", used.status));
@@ -66,8 +67,9 @@ async fn run(line: &str, dir: &Path) -> Result<Vec<Reading>> {
         own("peak-memory", "bytes", used.rusage.maxrss as f64),
     ];
     for it in said.metrics {
-        readings
-            .push(it.map_err(|why| Error::new(Kind::Unexpected, format!("`{line}` printed an invalid metric: {why}")))?);
+        readings.push(
+            it.map_err(|why| Error::new(Kind::Unexpected, format!("`{line}` printed an invalid metric: {why}")))?,
+        );
     }
     Ok(readings)
 }

@@ -72,7 +72,11 @@ impl Own {
                 Some(("warn", it)) => own.warn = Some(part(it)?),
                 Some(("fail", it)) => own.fail = Some(part(it)?),
                 None if it == "warn-only" => own.warns_only = true,
-                _ => return Err(format!("`{it}` is not a valid rule; use a form such as warn=5%, fail=10% or warn-only")),
+                _ => {
+                    return Err(format!(
+                        "`{it}` is not a valid rule; use a form such as warn=5%, fail=10% or warn-only"
+                    ));
+                }
             }
         }
         Ok(own)

@@ -118,7 +118,8 @@ impl Run {
         let ancestors = session.git(&["rev-list", "--skip=1", ANCESTORS_MAX, "HEAD"]).unwrap_or_default();
         let ancestors: Vec<&str> = ancestors.lines().collect();
         let parent = Parent::find(self.parent.as_deref(), &list.versions, &ancestors)?;
-        let of = if parent.sha.is_empty() { String::new() } else { format!(", from commit {}", text::line(&parent.sha)) };
+        let of =
+            if parent.sha.is_empty() { String::new() } else { format!(", from commit {}", text::line(&parent.sha)) };
         session.note(&format!("the parent is {}{of}", parent.image));
         let images = Pair { parent: parent.image.clone(), child: self.child.clone() };
         let load = self.load.read(session)?;

@@ -85,7 +85,8 @@ impl Create {
                 Err(err) => return Err(err),
             }
         }
-        Err(Error::new(Kind::Temporary, "other builds claimed every version that was tried").hint("try again, or specify a name"))
+        Err(Error::new(Kind::Temporary, "other builds claimed every version that was tried")
+            .hint("try again, or specify a name"))
     }
 
     fn name(&self, last: Option<&str>, commits: &[Commit], taken: &[String]) -> Result<String> {

@@ -78,8 +78,10 @@ impl Begin {
         line("    cpus: 0.1");
         line("    mem: 128MiB");
         if port > 0 {
-            line("    # Container ports, by name. Host ports are assigned automatically and published in Consul \
-                     and PORT0.");
+            line(
+                "    # Container ports, by name. Host ports are assigned automatically and published in Consul \
+                     and PORT0.",
+            );
             line(&format!("    ports: {{ http: {port} }}"));
             line("    # An instance is healthy and discoverable while this check passes.");
             match (&self.health, &dockerfile.health) {

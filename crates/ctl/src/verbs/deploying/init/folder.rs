@@ -115,7 +115,8 @@ impl Folder {
             return Ok(());
         }
         let what = format!("{} in conflict: you and the template changed the same lines", list(&conflicts));
-        Err(Error::new(Kind::Locked, what).hint("resolve the `<<<<<<<` markers: your lines come first, and the template's follow `=======`"))
+        Err(Error::new(Kind::Locked, what)
+            .hint("resolve the `<<<<<<<` markers: your lines come first, and the template's follow `=======`"))
     }
 }
 

@@ -135,7 +135,8 @@ fn servers(seen: &Seen) -> Vec<Finding> {
     let silent: Vec<_> = seen.servers.iter().filter_map(|it| Some((&it.0, it.1.as_ref()?))).collect();
     let status = if silent.len() == seen.servers.len() { Mark::Wrong } else { Mark::Odd };
     for (server, why) in silent {
-        let remedy = "check that `ekiden server` is running there, or select other servers with --url or `ekiden context`";
+        let remedy =
+            "check that `ekiden server` is running there, or select other servers with --url or `ekiden context`";
         check.add(status, format!("{server}: {why}"), remedy);
     }
     check.or(format!("{} reachable", seen.servers.len()))
@@ -148,7 +149,11 @@ fn members(members: &[v3::Member]) -> Vec<Finding> {
     for it in members.iter().filter(|it| it.state.is_none()) {
         let why = it.reason.as_deref().unwrap_or("no response");
         let status = if has_quorum { Mark::Odd } else { Mark::Wrong };
-        check.add(status, format!("{} is unreachable: {why}", it.address), "check that `ekiden server` is running there");
+        check.add(
+            status,
+            format!("{} is unreachable: {why}", it.address),
+            "check that `ekiden server` is running there",
+        );
     }
     if !has_quorum {
         let what =
@@ -236,7 +241,11 @@ fn backups(members: &[v3::Member], now_ms: u64) -> Vec<Finding> {
             backup.last.as_ref().map_or_else(|| "yet".to_owned(), |it| format!("for {}", text::age(now_ms, it)));
         let why = backup.problem.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
         let what = format!("{} has not written a backup {since}{why}", it.address);
-        check.add(Mark::Wrong, what, format!("check {} on that host; see `ekiden runbook EkidenBackupOld`", backup.directory));
+        check.add(
+            Mark::Wrong,
+            what,
+            format!("check {} on that host; see `ekiden runbook EkidenBackupOld`", backup.directory),
+        );
     }
     let n = made().count();
     if n == 0 {
@@ -276,7 +285,11 @@ fn versions(members: &[v3::Member], seen: &Seen) -> Vec<Finding> {
 fn nodes(nodes: &[v3::Node], breaker: Option<&v3::Breaker>) -> Vec<Finding> {
     let mut check = Check::new("nodes");
     if let Some(it) = breaker.filter(|it| it.open) {
-        let what = format!("{} of {} are unresponsive, so the circuit breaker is open and none is marked lost", it.silent.len(), it.n_nodes);
+        let what = format!(
+            "{} of {} are unresponsive, so the circuit breaker is open and none is marked lost",
+            it.silent.len(),
+            it.n_nodes
+        );
         check.add(Mark::Wrong, what, "run `ekiden breaker show` for possible causes and fixes");
     }
     if nodes.is_empty() {
@@ -328,7 +341,11 @@ fn deployments(deployments: &[v3::Deployment], now_ms: u64) -> Vec<Finding> {
     for it in under_way.iter().filter(|it| now_ms.saturating_sub(began(it)) > DEPLOYMENT_MS_MAX) {
         let apps: Vec<_> = it.changes.iter().map(|it| it.app.as_str()).collect();
         let why = it.waiting.first().map(|it| format!(": {it}")).unwrap_or_default();
-        let what = format!("the deployment of {} has been running for {}{why}", apps.join(", "), text::age(now_ms, &it.version));
+        let what = format!(
+            "the deployment of {} has been running for {}{why}",
+            apps.join(", "),
+            text::age(now_ms, &it.version)
+        );
         check.add(Mark::Odd, what, format!("roll it back with `ekiden deployment rollback {}`", it.id));
     }
     check.or(format!("{} running, none stuck", under_way.len()))

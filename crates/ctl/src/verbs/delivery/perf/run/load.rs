@@ -70,11 +70,7 @@ fn lasting(typed: &str) -> Result<Duration, String> {
     let lasting = wire::time::parse_duration(typed)?;
     // Usage is sampled every five seconds and kept for an hour.
     let is_one = (Duration::from_secs(5)..=Duration::from_mins(30)).contains(&lasting);
-    if is_one {
-        Ok(Duration::from_secs(lasting.as_secs()))
-    } else {
-        Err("must be between 5s and 30m".to_owned())
-    }
+    if is_one { Ok(Duration::from_secs(lasting.as_secs())) } else { Err("must be between 5s and 30m".to_owned()) }
 }
 
 /// The source of the load.
