@@ -5,6 +5,7 @@ pub(crate) mod explain;
 pub(crate) mod groups;
 pub(crate) mod pods;
 pub(crate) mod queue;
+pub(crate) mod routes;
 pub(crate) mod selector;
 pub(crate) mod summaries;
 pub(crate) mod tasks;

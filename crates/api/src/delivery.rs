@@ -3,3 +3,4 @@
 pub(crate) mod environments;
 pub(crate) mod perf;
 pub(crate) mod releases;
+pub(crate) mod routes;

@@ -5,3 +5,4 @@ pub(crate) mod deployments;
 pub(crate) mod history;
 pub(crate) mod locks;
 pub(crate) mod plan;
+pub(crate) mod routes;

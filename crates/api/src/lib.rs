@@ -30,6 +30,7 @@ mod images;
 pub mod login;
 mod nodes;
 mod observability;
+pub mod route;
 pub mod router;
 mod scoped;
 mod secrets;

@@ -2,5 +2,7 @@
 
 pub(crate) mod breaker;
 pub(crate) mod cordons;
+pub(crate) mod inventory;
 pub(crate) mod orphans;
 pub(crate) mod rebalance;
+pub(crate) mod routes;

@@ -1,4 +1,5 @@
 //! Secrets and run policies.
 
+pub(crate) mod routes;
 pub(crate) mod run_policies;
 pub(crate) mod secrets;

@@ -3,4 +3,5 @@
 pub(crate) mod cluster;
 pub(crate) mod logging;
 pub(crate) mod members;
+pub(crate) mod routes;
 pub(crate) mod saving;

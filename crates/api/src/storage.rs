@@ -2,4 +2,5 @@
 
 pub(crate) mod data;
 pub(crate) mod imports;
+pub(crate) mod routes;
 pub(crate) mod volumes;

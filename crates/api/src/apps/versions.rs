@@ -26,3 +26,13 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
     })?;
     ok(&to_wire::app(stored))
 }
+
+/// `GET /v3/apps/{id}/versions`, which also works for pods.
+pub(crate) async fn history(api: &Api, request: &Request) -> Result<Response, Error> {
+    let id = request.app()?;
+    let state = api.state().await?;
+    let app = state.live_app(&id).ok_or_else(|| Error::no_app(&id))?;
+    ok(&wire::v3::VersionList {
+        versions: app.versions.values().rev().map(|it| to_wire::version_info(&state, app, it)).collect(),
+    })
+}

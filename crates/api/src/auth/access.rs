@@ -4,7 +4,7 @@
 //! applies the command. Responses are built through [`Scoped`], which only exposes what the caller may see.
 
 use crate::context::{Api, NOTICES_WAITING_MAX};
-use crate::router::routes::Endpoint;
+use crate::route::Access;
 use crate::shared::printed::Definitions;
 use crate::shared::told::Told;
 use crate::transport::error::Error;
@@ -17,167 +17,6 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 use tokio::sync::broadcast;
 use tokio::time::interval;
-
-/// The permission that an endpoint requires.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Access {
-    /// No token is required, because the response reveals nothing about the cluster.
-    Everybody,
-    /// This role, within the token's scope.
-    Of(Role),
-    /// This role, with cluster-wide scope.
-    OfAll(Role),
-}
-
-/// Returns the permission for `endpoint`. The match is exhaustive, so every new endpoint needs a rule.
-pub(crate) const fn rule(endpoint: Endpoint) -> Access {
-    use Access::{Everybody, Of, OfAll};
-    match endpoint {
-        Endpoint::ErrorPage
-        | Endpoint::Help
-        | Endpoint::LoginBegin
-        | Endpoint::LoginFinish
-        | Endpoint::LoginLook
-        | Endpoint::LoginOfDevice
-        | Endpoint::OpenApi
-        | Endpoint::Ping
-        | Endpoint::Ready
-        | Endpoint::Root
-        | Endpoint::SchemaApp
-        | Endpoint::SchemaGroup
-        | Endpoint::SessionBegin
-        | Endpoint::SessionEnd
-        | Endpoint::SessionGet
-        | Endpoint::UiAsset
-        | Endpoint::UiPage => Everybody,
-        Endpoint::AppExplain
-        | Endpoint::AppGet
-        | Endpoint::AppList
-        | Endpoint::AppListBelow
-        | Endpoint::AppSummary
-        | Endpoint::AppSummaryList
-        | Endpoint::AppTaskList
-        | Endpoint::AppTaskListBelow
-        | Endpoint::AppVersionGet
-        | Endpoint::AppVersionHistory
-        | Endpoint::AppVersionList
-        | Endpoint::DeploymentEvents
-        | Endpoint::DeploymentExplain
-        | Endpoint::DeploymentGet
-        | Endpoint::DeploymentHistory
-        | Endpoint::DeploymentList
-        | Endpoint::EnvironmentGet
-        | Endpoint::EnvironmentList
-        | Endpoint::Events
-        | Endpoint::GroupApps
-        | Endpoint::GroupGet
-        | Endpoint::GroupVersionGet
-        | Endpoint::GroupVersionList
-        | Endpoint::Happenings
-        | Endpoint::Info
-        | Endpoint::InstanceExplain
-        | Endpoint::Leader
-        | Endpoint::LockGet
-        | Endpoint::LockList
-        | Endpoint::Logs
-        | Endpoint::MemberList
-        | Endpoint::NodeExplain
-        | Endpoint::NodeGet
-        | Endpoint::NodeList
-        | Endpoint::PluginList
-        | Endpoint::PodGet
-        | Endpoint::PodList
-        | Endpoint::PodStatus
-        | Endpoint::PodStatusList
-        | Endpoint::PodVersionGet
-        | Endpoint::PodVersionList
-        | Endpoint::PolicyGet
-        | Endpoint::PolicyList
-        | Endpoint::QueueList
-        | Endpoint::Flow
-        | Endpoint::DataList
-        | Endpoint::ImportGet
-        | Endpoint::VolumeList
-        | Endpoint::PerfReportList
-        | Endpoint::ReleaseGet
-        | Endpoint::ReleaseList
-        | Endpoint::SecretGet
-        | Endpoint::SecretList
-        | Endpoint::Stats
-        | Endpoint::Stream
-        | Endpoint::TaskList => Of(Role::Viewer),
-        Endpoint::AppCreate
-        | Endpoint::AppDelete
-        | Endpoint::AppPatch
-        | Endpoint::AppPatchMany
-        | Endpoint::AppPut
-        | Endpoint::AppPutMany
-        | Endpoint::AppRestart
-        | Endpoint::AppRollBack
-        | Endpoint::AppTaskDelete
-        | Endpoint::AppTasksDelete
-        | Endpoint::DataTake
-        | Endpoint::Deploy
-        | Endpoint::DeploymentCancel
-        | Endpoint::DeploymentContinue
-        | Endpoint::DeploymentEnd
-        | Endpoint::DeploymentPause
-        | Endpoint::DeploymentRollback
-        | Endpoint::ReleasePut
-        | Endpoint::PerfReportAdd
-        | Endpoint::EnvironmentPut
-        | Endpoint::EnvironmentRemove
-        | Endpoint::GroupCreate
-        | Endpoint::GroupDelete
-        | Endpoint::GroupPatch
-        | Endpoint::GroupPut
-        | Endpoint::GroupRestore
-        | Endpoint::ImportCancel
-        | Endpoint::ImportStart
-        | Endpoint::VolumeRemove
-        | Endpoint::VolumeRestore
-        | Endpoint::LockAdd
-        | Endpoint::LockDelete
-        | Endpoint::Plan
-        | Endpoint::PodCreate
-        | Endpoint::PodDelete
-        | Endpoint::PodInstanceDelete
-        | Endpoint::PodInstancesDelete
-        | Endpoint::PodPut
-        | Endpoint::QueueDelayDelete
-        | Endpoint::SecretRemove
-        | Endpoint::SecretSet
-        | Endpoint::TasksDelete => Of(Role::Deployer),
-        Endpoint::InstanceExec | Endpoint::DataRemove => Of(Role::Operator),
-        Endpoint::PolicyRemove
-        | Endpoint::PolicySet
-        | Endpoint::TokenAdd
-        | Endpoint::TokenList
-        | Endpoint::TokenRevoke => Of(Role::Admin),
-        Endpoint::Audit | Endpoint::BreakerForce | Endpoint::SnapshotGet => OfAll(Role::Admin),
-        // These expose data about all apps.
-        Endpoint::Metrics
-        | Endpoint::MetricsText
-        | Endpoint::LoggingGet
-        | Endpoint::NodeDrain
-        | Endpoint::OrphanAdoptPlan
-        | Endpoint::OrphanList
-        | Endpoint::RebalancePlan => OfAll(Role::Viewer),
-        Endpoint::LeaderAbdicate
-        | Endpoint::LoggingSet
-        | Endpoint::MemberRemove
-        | Endpoint::NodeClose
-        | Endpoint::NodeDelete
-        | Endpoint::NodeOpen
-        | Endpoint::OrphanAdopt
-        | Endpoint::OrphanDelete
-        | Endpoint::RebalanceBegin
-        | Endpoint::RebalanceEnd
-        | Endpoint::SubscriptionAdd
-        | Endpoint::SubscriptionList
-        | Endpoint::SubscriptionRemove => OfAll(Role::Operator),
-    }
-}
 
 /// How often long-lived responses recheck the caller's token.
 const LOOK: Duration = Duration::from_secs(1);
@@ -209,8 +48,7 @@ impl Api {
     ///
     /// # Errors
     /// Fails if the caller is unauthenticated or lacks the permission.
-    pub(crate) async fn admit(&self, endpoint: Endpoint, headers: &HeaderMap, peer: &str) -> Result<Visitor, Error> {
-        let rule = rule(endpoint);
+    pub(crate) async fn admit(&self, rule: Access, headers: &HeaderMap, peer: &str) -> Result<Visitor, Error> {
         let state = self.control.view(Freshness::Local).await?;
         if !state.has_users() && (self.config.first_token.is_none() || rule == Access::Everybody) {
             return Ok(Visitor { principal: Principal::named(peer, claimed(headers)?), token: None });

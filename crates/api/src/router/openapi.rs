@@ -4,16 +4,14 @@
 //! A new endpoint needs an entry in [`describe`], which the compiler enforces. A new response type must derive
 //! `JsonSchema`.
 
-mod describe;
-mod operation;
-
 pub(crate) use wire::schemas::{app_schema, group_schema};
 
-use crate::auth::access::{self, Access};
-use crate::router::routes::{Endpoint, ROUTES, Route, is_own};
+use crate::route::Access;
+use crate::route::operation::{Answer, Operation};
+use crate::route::{Endpoint, Route};
+use crate::router::routes::ROUTES;
 use crate::transport::problem::PROBLEM;
-use describe::describe;
-use operation::{Answer, Operation};
+use crate::transport::request::is_own;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -53,14 +51,14 @@ fn to_json() -> Value {
     let mut schemas = Schemas::new();
     let mut paths: BTreeMap<&str, Map<String, Value>> = BTreeMap::new();
     let mut names: BTreeMap<String, u32> = BTreeMap::new();
-    for route in ROUTES {
-        let count = names.entry(operation_id(route.endpoint)).or_default();
+    for route in &*ROUTES {
+        let count = names.entry(operation_id(route.action.endpoint)).or_default();
         *count += 1;
-        let mut id = operation_id(route.endpoint);
+        let mut id = operation_id(route.action.endpoint);
         if *count > 1 {
             let _ = write!(id, "{count}");
         }
-        let operation = operation(route, &id, &describe(route.endpoint), &mut schemas);
+        let operation = operation(route, &id, &(route.action.describe)(), &mut schemas);
         paths.entry(route.path).or_default().insert(route.method.to_lowercase(), operation);
     }
     let error = schemas.add(Schema::of::<ErrorBody>());
@@ -142,7 +140,7 @@ fn operation(route: &Route, id: &str, described: &Operation, schemas: &mut Schem
         responses.insert(status.to_string(), response);
     }
     let form = if is_own(route.path) { "Problem" } else { "Error" };
-    let stranger: &[u16] = if access::rule(route.endpoint) == Access::Everybody { &[] } else { &[401, 403] };
+    let stranger: &[u16] = if route.action.access == Access::Everybody { &[] } else { &[401, 403] };
     for status in described.failures(route.path).iter().chain(stranger) {
         responses.insert(status.to_string(), json!({ "$ref": format!("#/components/responses/{form}") }));
     }
@@ -192,14 +190,15 @@ fn tag(path: &str) -> &str {
 pub(crate) fn help() -> &'static str {
     static HELP: LazyLock<String> = LazyLock::new(|| {
         let mut rows = String::new();
-        for route in ROUTES {
+        for route in &*ROUTES {
             let (method, path) = (route.method, escape(route.path));
-            let path = if method == "GET" && !route.path.contains(['{', '*']) && route.endpoint != Endpoint::Events {
-                format!("<a href=\"{path}\">{path}</a>")
-            } else {
-                path
-            };
-            let what = escape(describe(route.endpoint).summary);
+            let path =
+                if method == "GET" && !route.path.contains(['{', '*']) && route.action.endpoint != Endpoint::Events {
+                    format!("<a href=\"{path}\">{path}</a>")
+                } else {
+                    path
+                };
+            let what = escape((route.action.describe)().summary);
             let _ = writeln!(rows, "<tr><td>{method}</td><td><code>{path}</code></td><td>{what}</td></tr>");
         }
         format!(
@@ -229,7 +228,7 @@ mod tests {
     fn every_route_is_described_once() {
         let document = to_json();
         let mut ids = BTreeSet::new();
-        for route in ROUTES {
+        for route in &*ROUTES {
             let operation = &document["paths"][route.path][route.method.to_lowercase()];
             assert!(operation.is_object(), "{} {}", route.method, route.path);
             assert!(ids.insert(operation["operationId"].as_str().unwrap().to_owned()));

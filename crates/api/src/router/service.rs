@@ -5,8 +5,9 @@ mod turns;
 use crate::context::Api;
 use crate::images::Unpinned;
 use crate::login::Fault;
-use crate::router::dispatch::dispatch;
-use crate::router::routes::{self, Endpoint, Params};
+use crate::route::Action;
+use crate::route::Endpoint;
+use crate::router::routes;
 use crate::shared::line::Patience;
 use crate::transport::bodies::SHORT_BYTES_MAX;
 use crate::transport::compress;
@@ -18,6 +19,8 @@ use crate::transport::origin;
 use crate::transport::panics::{Panicked, contain_all};
 use crate::transport::problem;
 use crate::transport::proxy::{FORWARDED_FOR, FORWARDED_PROTO, Passed, redirection};
+use crate::transport::request::Params;
+use crate::transport::request::is_own;
 use crate::transport::request::{Query, Request, check_type, segments};
 use crate::transport::user;
 use crate::transport::user::Known;
@@ -72,7 +75,7 @@ impl Api {
         let (mut parts, body) = request.into_parts();
         let found = segments(parts.uri.path()).and_then(|it| routes::find(&parts.method, &it));
         let route = found.as_ref().map_or("unknown", |(route, _)| route.path);
-        let is_own = routes::is_own(if found.is_ok() { route } else { parts.uri.path() });
+        let is_own = is_own(if found.is_ok() { route } else { parts.uri.path() });
         let refuse = |error: Error| if is_own { problem::respond(error) } else { error.into_response() };
         let method = parts.method.clone();
         let takes_gzip = method != Method::HEAD && compress::is_accepted(&parts.headers);
@@ -81,7 +84,7 @@ impl Api {
                 let peer = parts.extensions.get::<Peer>().copied();
                 let (name, address) = client(peer, &parts.headers);
                 let head = Head {
-                    endpoint: route.endpoint,
+                    action: route.action,
                     params,
                     method: parts.method,
                     uri: parts.uri,
@@ -106,7 +109,8 @@ impl Api {
     }
 
     async fn answer(&self, head: Head, body: Body) -> Result<Response, Error> {
-        let Head { endpoint, params, method, uri, headers, peer, address, is_secure, connection, upgrade } = head;
+        let Head { action, params, method, uri, headers, peer, address, is_secure, connection, upgrade } = head;
+        let endpoint = action.endpoint;
         self.config.hosts.check(
             &method,
             &uri,
@@ -117,7 +121,7 @@ impl Api {
         if !method.is_safe() {
             check_type(&headers)?;
         }
-        let visitor = match self.admit(endpoint, &headers, &peer).await {
+        let visitor = match self.admit(action.access, &headers, &peer).await {
             Ok(visitor) => visitor,
             Err(error) => {
                 let user = match &error {
@@ -175,7 +179,7 @@ impl Api {
         if !has_own_type(endpoint) && !request.accepts("application/json") {
             return Err(Error::NotAcceptable);
         }
-        let mut answer = api.dispatch_in_turn(endpoint, &request, &drawn, patience.as_mut()).await;
+        let mut answer = api.dispatch_in_turn(action, &request, &drawn, patience.as_mut()).await;
         if let Ok(response) = &mut answer {
             append_warnings(response, &request.unpinned.take_warnings());
         }
@@ -227,19 +231,18 @@ impl Api {
     /// body's share of the memory budget.
     async fn dispatch<D: Send + Sync + 'static>(
         &self,
-        endpoint: Endpoint,
+        action: Action,
         request: &Arc<Request>,
         drawn: &Arc<D>,
     ) -> Result<Response, Error> {
-        if request.body.len() <= SHORT_BYTES_MAX && !is_long_work(endpoint) {
-            // Boxed, like the rare paths below, to keep every request's future small.
-            return Box::pin(dispatch(self, endpoint, request)).await;
+        if request.body.len() <= SHORT_BYTES_MAX && !is_long_work(action.endpoint) {
+            return (action.handler)(self, request).await;
         }
         let permit = Arc::clone(&self.long_work).acquire_owned().await.map_err(|_| Error::Busy { what: "requests" })?;
         let (api, request, drawn) = (self.clone(), Arc::clone(request), Arc::clone(drawn));
         let runtime = Handle::current();
         let work = tokio::task::spawn_blocking(move || {
-            let answer = runtime.block_on(contain_all(dispatch(&api, endpoint, &request)));
+            let answer = runtime.block_on(contain_all((action.handler)(&api, &request)));
             // Release the resources here, because the client may have disconnected.
             drop((request, drawn, permit));
             answer
@@ -374,7 +377,7 @@ struct Asked<'a> {
 
 /// A request without its body.
 struct Head {
-    endpoint: Endpoint,
+    action: Action,
     params: Params,
     method: Method,
     uri: Uri,

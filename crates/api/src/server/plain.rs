@@ -1,8 +1,8 @@
 //! Responses to plain HTTP requests on a TLS port.
 
-use crate::router::routes;
 use crate::transport::error::Error;
 use crate::transport::problem;
+use crate::transport::request::is_own;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, Request, StatusCode, header};
@@ -20,7 +20,7 @@ pub(super) fn refuse(request: &Request<Body>) -> Response {
             response.headers_mut().insert(header::LOCATION, location);
             response
         }
-        _ if routes::is_own(request.uri().path()) => problem::respond(Error::Plain { address }),
+        _ if is_own(request.uri().path()) => problem::respond(Error::Plain { address }),
         _ => Error::Plain { address }.into_response(),
     };
     response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));

@@ -8,11 +8,11 @@ use crate::transport::proxy;
 use crate::transport::request::Request;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
-use cluster::{Command, Rejected, Settings};
+use cluster::Settings;
 use control::{ControlPlane, Freshness, SubmitError};
 use http::{HeaderValue, StatusCode, header};
 use prometheus::proto::MetricFamily;
-use wire::{to_wire, v2, v3};
+use wire::v2;
 
 /// The Marathon version that this API implements. Clients check it.
 const MARATHON_VERSION: &str = "1.11.24";
@@ -148,39 +148,6 @@ fn is_uri(text: &str) -> bool {
 /// `GET /v2/plugins`: always empty. Marathon's web UI requires the endpoint.
 pub(crate) fn plugins() -> Response {
     json(StatusCode::OK, &v2::PluginList::default())
-}
-
-/// `GET /v3/nodes`
-pub(crate) async fn nodes(api: &Api) -> Result<Response, Error> {
-    let state = api.state().await?;
-    let held = api.control.held();
-    let nodes = state.nodes().map(|it| to_wire::node(&state, held.as_ref(), it, false)).collect();
-    ok(&v3::NodeList { nodes, breaker: to_wire::breaker(&state, held) })
-}
-
-/// `GET /v3/nodes/{node}`
-pub(crate) async fn node(api: &Api, request: &Request) -> Result<Response, Error> {
-    let id = request.node()?;
-    let state = api.state().await?;
-    let node = state.node(&id).ok_or_else(|| Rejected::NoNode { node: id.clone() })?;
-    ok(&to_wire::node(&state, api.control.held().as_ref(), node, true))
-}
-
-/// `DELETE /v3/nodes/{node}`: removes a lost node and everything on it.
-pub(crate) async fn delete_node(api: &Api, request: &Request) -> Result<Response, Error> {
-    let node = request.node()?;
-    api.submit(request, Command::RemoveNode { node }).await?;
-    Ok(StatusCode::NO_CONTENT.into_response())
-}
-
-/// `GET /v3/apps/{id}/versions`, which also works for pods.
-pub(crate) async fn versions(api: &Api, request: &Request) -> Result<Response, Error> {
-    let id = request.app()?;
-    let state = api.state().await?;
-    let app = state.live_app(&id).ok_or_else(|| Error::no_app(&id))?;
-    ok(&v3::VersionList {
-        versions: app.versions.values().rev().map(|it| to_wire::version_info(&state, app, it)).collect(),
-    })
 }
 
 /// `GET /v3/snapshot`: downloads the full cluster state.

@@ -1,7 +1,8 @@
 //! Checks responses against Marathon's documented types: no wrong types, unknown fields or `null`. Every response in
 //! these tests passes through this check.
 
-use crate::router::routes::{self, Endpoint};
+use crate::route::Endpoint;
+use crate::router::routes;
 use http::Method;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -175,7 +176,7 @@ pub(super) fn check_answer(line: &str, status: u16, body: &str) {
     let found =
         crate::transport::request::segments(path).and_then(|it| routes::find(&method.parse::<Method>().unwrap(), &it));
     if let Ok((route, _)) = found
-        && let Some(kind) = type_of(route.endpoint)
+        && let Some(kind) = type_of(route.action.endpoint)
         && let Err(error) = check(kind, &body, "")
     {
         panic!("{line}: {error} in {body}");

@@ -1,7 +1,7 @@
 //! A parsed request, shared by authorization and the handlers.
 
 use crate::images::Unpinned;
-use crate::router::routes::Params;
+
 use crate::transport::connection::watch::Watch;
 use crate::transport::error::{Error, Missing};
 use crate::transport::origin;
@@ -326,6 +326,20 @@ fn decode(text: &str) -> Result<Cow<'_, str>, Error> {
         return Err(malformed());
     }
     percent_decode_str(text).decode_utf8().map_err(|_| malformed())
+}
+
+/// Path parameters.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Params {
+    /// The value of `{id}`, `{group}` or `{page}`. Empty if the route has none.
+    pub path: String,
+    /// The value of the single-segment parameter. Empty if the route has none.
+    pub name: String,
+}
+
+/// Returns whether a path belongs to the native `/v3` API.
+pub(crate) fn is_own(path: &str) -> bool {
+    path.trim_start_matches('/').split('/').next() == Some("v3")
 }
 
 #[cfg(test)]

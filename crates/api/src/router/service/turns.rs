@@ -1,7 +1,7 @@
 //! Dispatches requests that wait for locks or deployments, in arrival order.
 
 use crate::context::Api;
-use crate::router::routes::Endpoint;
+use crate::route::Action;
 use crate::shared::line::{Patience, Seat};
 use crate::transport::error::Error;
 use crate::transport::request::Request;
@@ -20,14 +20,14 @@ impl Api {
     /// Dispatches a request. If it is blocked and the client wants to wait, retries when its turn comes.
     pub(super) async fn dispatch_in_turn<D: Send + Sync + 'static>(
         &self,
-        endpoint: Endpoint,
+        action: Action,
         request: &Arc<Request>,
         drawn: &Arc<D>,
         patience: Option<&mut Patience>,
     ) -> Result<Response, Error> {
         let now = self.control.moment();
         let seat = patience.and_then(|it| Some((self.waiting.sit(it, now, request.body.len())?, it)));
-        let Some((seat, patience)) = seat else { return self.dispatch(endpoint, request, drawn).await };
+        let Some((seat, patience)) = seat else { return self.dispatch(action, request, drawn).await };
         let mut refused = None;
         // Always make a first attempt, because its rejection identifies the holders.
         let mut until = patience.until.max(Instant::now() + GRACE);
@@ -37,7 +37,7 @@ impl Api {
             {
                 return Ok(seat.sign(self.explain(refused).await));
             }
-            let rejected = match self.dispatch(endpoint, request, drawn).await {
+            let rejected = match self.dispatch(action, request, drawn).await {
                 Err(Error::Submit(SubmitError::Rejected(it))) => it,
                 answer => return answer,
             };

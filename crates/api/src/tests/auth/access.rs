@@ -1,8 +1,9 @@
 //! Authorization of every route for every role, inside and outside the token's scope.
 
-use crate::auth::access::{Access, rule};
 use crate::context::Config;
-use crate::router::routes::{Endpoint, ROUTES, Route};
+use crate::route::Access;
+use crate::route::{Endpoint, Route};
+use crate::router::routes::ROUTES;
 use crate::testing::Fake;
 use crate::tests::world::{World, app};
 use cluster::{Command, PathId, Principal, Role, TokenTerms};
@@ -61,7 +62,7 @@ fn request(world: &World, route: &Route, group: &str) -> (String, Value) {
     let version = "2026-11-21T00:00:00.000Z";
     let path =
         path.replace("{version}", version).replace("{lock}", &task).replace("{page}", "x").replace("{asset}", "x");
-    let query = match route.endpoint {
+    let query = match route.action.endpoint {
         Endpoint::Logs | Endpoint::Stats => format!("?app=/{app}"),
         Endpoint::Happenings => "?tail=1000".to_owned(),
         Endpoint::AppPutMany | Endpoint::AppPut | Endpoint::AppPatch | Endpoint::AppPatchMany | Endpoint::AppDelete => {
@@ -70,7 +71,7 @@ fn request(world: &World, route: &Route, group: &str) -> (String, Value) {
         _ => String::new(),
     };
     let id = format!("/{app}");
-    let body = match route.endpoint {
+    let body = match route.action.endpoint {
         _ if route.method == "GET" || route.method == "DELETE" => Value::Null,
         Endpoint::AppPutMany | Endpoint::AppPatchMany => json!([{ "id": id, "instances": 2 }]),
         Endpoint::AppPut | Endpoint::AppPatch => json!({ "instances": 2 }),
@@ -92,7 +93,7 @@ async fn ask(world: &World, route: &Route, line: &str, token: &str, body: &Value
     let mut headers = vec![("content-type", "application/json")];
     headers.extend((!token.is_empty()).then_some(("authorization", bearer.as_str())));
     if matches!(
-        route.endpoint,
+        route.action.endpoint,
         Endpoint::Events | Endpoint::Stream | Endpoint::DeploymentEvents | Endpoint::InstanceExec
     ) {
         return (world.head(line, &headers).await.0, String::new());
@@ -104,9 +105,9 @@ async fn ask(world: &World, route: &Route, line: &str, token: &str, body: &Value
 
 #[tokio::test]
 async fn every_route_enforces_role_and_scope() {
-    for route in ROUTES {
+    for route in &*ROUTES {
         let world = world().await;
-        let rule = rule(route.endpoint);
+        let rule = route.action.access;
         let (line, body) = request(&world, route, "pay");
         let stranger = ask(&world, route, &line, "", &body).await.0;
         assert_eq!(stranger == 401, rule != Access::Everybody, "{line} without a token: {stranger}");
@@ -131,7 +132,7 @@ async fn every_route_enforces_role_and_scope() {
             // Routes without a group apply to the root, and the revoked token has another scope.
             let is_of_groups = ["/v2/groups", "/v3/policies"].iter().any(|it| route.path.starts_with(it));
             let is_far = is_of_groups && !route.path.contains("{id}") && route.method != "GET"
-                || route.endpoint == Endpoint::TokenRevoke;
+                || route.action.endpoint == Endpoint::TokenRevoke;
             assert!(if may { !is_denied || is_far } else { is_denied }, "{line}: {role} of /pay got {status} {text}");
             assert!(!text.contains(CANARY), "{line}: {role} of /pay sees {text}");
 

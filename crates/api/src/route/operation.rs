@@ -5,19 +5,19 @@ use wire::schemas::Schema;
 use wire::{v2, v3};
 
 /// An endpoint's summary, parameters and responses.
-pub(super) struct Operation {
+pub(crate) struct Operation {
     /// One sentence without a final period.
-    pub(super) summary: &'static str,
-    pub(super) query: Vec<Parameter>,
-    pub(super) body: Option<Body>,
-    pub(super) answers: Vec<Answer>,
+    pub(crate) summary: &'static str,
+    pub(crate) query: Vec<Parameter>,
+    pub(crate) body: Option<Body>,
+    pub(crate) answers: Vec<Answer>,
     fails: &'static [u16],
     is_local: bool,
 }
 
 /// A query parameter.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Parameter {
+pub(crate) struct Parameter {
     name: &'static str,
     what: &'static str,
     form: Form,
@@ -35,23 +35,26 @@ enum Form {
 }
 
 /// A request body.
-pub(super) struct Body {
-    pub(super) kinds: &'static [&'static str],
-    pub(super) schema: Schema,
+pub(crate) struct Body {
+    pub(crate) kinds: &'static [&'static str],
+    pub(crate) schema: Schema,
 }
 
 /// A successful response.
-pub(super) struct Answer {
-    pub(super) status: u16,
-    pub(super) what: &'static str,
+pub(crate) struct Answer {
+    pub(crate) status: u16,
+    pub(crate) what: &'static str,
     /// By media type.
-    pub(super) content: Vec<(&'static str, Schema)>,
-    pub(super) headers: &'static [(&'static str, &'static str)],
+    pub(crate) content: Vec<(&'static str, Schema)>,
+    pub(crate) headers: &'static [(&'static str, &'static str)],
 }
 
-pub(super) const JSON: &str = "application/json";
-pub(super) const DEPLOYMENT: (&str, &str) = ("Marathon-Deployment-Id", "The deployment that applies the change.");
-pub(super) const LOCATION: (&str, &str) = ("Location", "The URL of the new resource.");
+pub(crate) const FORCE: Parameter =
+    flag("force", "Supersede a deployment that locks the app, instead of failing with 409.");
+pub(crate) const STRICT: Parameter = flag("strict", "Reject fields that have no effect.");
+pub(crate) const JSON: &str = "application/json";
+pub(crate) const DEPLOYMENT: (&str, &str) = ("Marathon-Deployment-Id", "The deployment that applies the change.");
+pub(crate) const LOCATION: (&str, &str) = ("Location", "The URL of the new resource.");
 
 const WAIT: [Parameter; 3] = [
     text(
@@ -62,34 +65,34 @@ const WAIT: [Parameter; 3] = [
     text("place", "The queue ticket from the `Ekiden-Place` header of the last 409 response."),
 ];
 
-pub(super) const fn does(summary: &'static str) -> Operation {
+pub(crate) const fn does(summary: &'static str) -> Operation {
     Operation { summary, query: Vec::new(), body: None, answers: Vec::new(), fails: &[], is_local: false }
 }
 
-pub(super) const fn flag(name: &'static str, what: &'static str) -> Parameter {
+pub(crate) const fn flag(name: &'static str, what: &'static str) -> Parameter {
     Parameter { name, what, form: Form::Flag }
 }
 
-pub(super) const fn text(name: &'static str, what: &'static str) -> Parameter {
+pub(crate) const fn text(name: &'static str, what: &'static str) -> Parameter {
     Parameter { name, what, form: Form::Text }
 }
 
-pub(super) const fn required(name: &'static str, what: &'static str) -> Parameter {
+pub(crate) const fn required(name: &'static str, what: &'static str) -> Parameter {
     Parameter { name, what, form: Form::Required }
 }
 
 /// A repeatable string parameter.
-pub(super) const fn texts(name: &'static str, what: &'static str) -> Parameter {
+pub(crate) const fn texts(name: &'static str, what: &'static str) -> Parameter {
     Parameter { name, what, form: Form::Texts }
 }
 
 /// A repeatable enum parameter.
-pub(super) const fn words(name: &'static str, what: &'static str, of: &'static [&'static str]) -> Parameter {
+pub(crate) const fn words(name: &'static str, what: &'static str, of: &'static [&'static str]) -> Parameter {
     Parameter { name, what, form: Form::Words(of) }
 }
 
 impl Parameter {
-    pub(super) fn to_json(self) -> Value {
+    pub(crate) fn to_json(self) -> Value {
         let schema = match self.form {
             Form::Flag => json!({ "type": "boolean" }),
             Form::Text | Form::Required => json!({ "type": "string" }),
@@ -108,7 +111,7 @@ impl Parameter {
 
 impl Operation {
     /// Returns the endpoint's error statuses, including those common to all requests.
-    pub(super) fn failures(&self, path: &str) -> Vec<u16> {
+    pub(crate) fn failures(&self, path: &str) -> Vec<u16> {
         // Malformed path or query; body too slow or too large.
         let mut failures = vec![400, 408, 413];
         failures.extend(self.fails);
@@ -133,7 +136,7 @@ impl Operation {
         failures
     }
 
-    pub(super) fn query(mut self, parameters: &[Parameter]) -> Self {
+    pub(crate) fn query(mut self, parameters: &[Parameter]) -> Self {
         self.query.extend(parameters);
         // Any request that can supersede a deployment can also wait for it.
         if parameters.iter().any(|it| it.name == "force") {
@@ -142,24 +145,24 @@ impl Operation {
         self
     }
 
-    pub(super) fn reads(mut self, schema: Schema) -> Self {
+    pub(crate) fn reads(mut self, schema: Schema) -> Self {
         self.body = Some(Body { kinds: &[JSON], schema });
         self
     }
 
     /// Accepts JSON and JSON merge patches.
-    pub(super) fn patches(mut self, schema: Schema) -> Self {
+    pub(crate) fn patches(mut self, schema: Schema) -> Self {
         self.body = Some(Body { kinds: &[JSON, "application/merge-patch+json"], schema });
         self
     }
 
-    pub(super) fn answers(mut self, status: u16, what: &'static str, schema: Schema) -> Self {
+    pub(crate) fn answers(mut self, status: u16, what: &'static str, schema: Schema) -> Self {
         self.answers.push(Answer { status, what, content: vec![(JSON, schema)], headers: &[] });
         self
     }
 
     /// Adds a response with headers.
-    pub(super) fn answers_with(
+    pub(crate) fn answers_with(
         mut self,
         status: u16,
         what: &'static str,
@@ -171,26 +174,26 @@ impl Operation {
     }
 
     /// Adds a response with several media types.
-    pub(super) fn answers_in(mut self, status: u16, what: &'static str, content: &[(&'static str, Schema)]) -> Self {
+    pub(crate) fn answers_in(mut self, status: u16, what: &'static str, content: &[(&'static str, Schema)]) -> Self {
         self.answers.push(Answer { status, what, content: content.to_vec(), headers: &[] });
         self
     }
 
     /// Adds a response without a body.
-    pub(super) fn answers_empty(mut self, status: u16, what: &'static str) -> Self {
+    pub(crate) fn answers_empty(mut self, status: u16, what: &'static str) -> Self {
         self.answers.push(Answer { status, what, content: Vec::new(), headers: &[] });
         self
     }
 
     /// Adds a redirect.
-    pub(super) fn redirects(mut self, what: &'static str) -> Self {
+    pub(crate) fn redirects(mut self, what: &'static str) -> Self {
         let headers = &[("Location", "The redirect target.")];
         self.answers.push(Answer { status: 302, what, content: Vec::new(), headers });
         self
     }
 
     /// Adds a response with the deployment that applies the change.
-    pub(super) fn deploys(mut self) -> Self {
+    pub(crate) fn deploys(mut self) -> Self {
         let content = vec![(JSON, Schema::of::<v2::DeploymentResult>())];
         let what = "The change is accepted.";
         self.answers.push(Answer { status: 200, what, content, headers: &[DEPLOYMENT] });
@@ -198,14 +201,14 @@ impl Operation {
     }
 
     /// Adds a response with the deployment or, on request, a `T`.
-    pub(super) fn deploys_or<T: schemars::JsonSchema>(mut self) -> Self {
+    pub(crate) fn deploys_or<T: schemars::JsonSchema>(mut self) -> Self {
         let content = vec![(JSON, Schema::either::<v2::DeploymentResult, T>())];
         self.answers.push(Answer { status: 200, what: "The change is accepted.", content, headers: &[] });
         self
     }
 
     /// Adds a 201 response.
-    pub(super) fn creates(mut self, schema: Schema) -> Self {
+    pub(crate) fn creates(mut self, schema: Schema) -> Self {
         let what = "The resource is created.";
         self.answers.push(Answer {
             status: 201,
@@ -217,7 +220,7 @@ impl Operation {
     }
 
     /// Adds the 202 response to a deploy request.
-    pub(super) fn accepts_order(mut self) -> Self {
+    pub(crate) fn accepts_order(mut self) -> Self {
         const REPEATED: (&str, &str) =
             ("Idempotency-Replayed", "`true` if a request with this `Idempotency-Key` was already executed.");
         let what = "The request is accepted, or was accepted earlier.";
@@ -226,13 +229,13 @@ impl Operation {
         self
     }
 
-    pub(super) fn fails(mut self, statuses: &'static [u16]) -> Self {
+    pub(crate) fn fails(mut self, statuses: &'static [u16]) -> Self {
         self.fails = statuses;
         self
     }
 
     /// Marks the endpoint as served by any server, without forwarding to the leader.
-    pub(super) fn local(mut self) -> Self {
+    pub(crate) fn local(mut self) -> Self {
         self.is_local = true;
         self
     }

@@ -1,0 +1,187 @@
+//! The routes for nodes, rebalancing and orphaned containers.
+
+use super::{breaker, cordons, inventory, orphans, rebalance};
+use crate::route::operation::{does, text};
+use crate::route::{Access, Action, Endpoint, Route};
+use ::cluster::Role;
+use wire::schemas::Schema;
+use wire::v3;
+
+pub(crate) const ROUTES: &[Route] = &[
+    NODE_LIST.at("GET", "/v3/nodes"),
+    NODE_GET.at("GET", "/v3/nodes/{node}"),
+    NODE_DELETE.at("DELETE", "/v3/nodes/{node}"),
+    NODE_CLOSE.at("PUT", "/v3/nodes/{node}/cordon"),
+    NODE_OPEN.at("DELETE", "/v3/nodes/{node}/cordon"),
+    NODE_DRAIN.at("GET", "/v3/nodes/{node}/drain"),
+    REBALANCE_PLAN.at("GET", "/v3/rebalance"),
+    REBALANCE_BEGIN.at("POST", "/v3/rebalance"),
+    REBALANCE_END.at("DELETE", "/v3/rebalance"),
+    BREAKER_FORCE.at("POST", "/v3/breaker/force"),
+    ORPHAN_LIST.at("GET", "/v3/orphans"),
+    ORPHAN_ADOPT_PLAN.at("GET", "/v3/orphans/adoption"),
+    ORPHAN_ADOPT.at("POST", "/v3/orphans/adoption"),
+    ORPHAN_DELETE.at("DELETE", "/v3/orphans/{orphan}"),
+];
+
+const NODE_LIST: Action = Action {
+    endpoint: Endpoint::NodeList,
+    access: Access::Of(Role::Viewer),
+    handler: |api, _| Box::pin(inventory::nodes(api)),
+    describe: || {
+        does("Lists nodes with their status, capacity and usage").answers(
+            200,
+            "The nodes, sorted by name.",
+            Schema::of::<v3::NodeList>(),
+        )
+    },
+};
+
+const NODE_GET: Action = Action {
+    endpoint: Endpoint::NodeGet,
+    access: Access::Of(Role::Viewer),
+    handler: |api, request| Box::pin(inventory::node(api, request)),
+    describe: || {
+        does("Shows a node with its instances").answers(200, "The node.", Schema::of::<v3::Node>()).fails(&[404])
+    },
+};
+
+const NODE_DELETE: Action = Action {
+    endpoint: Endpoint::NodeDelete,
+    access: Access::OfAll(Role::Operator),
+    handler: |api, request| Box::pin(inventory::delete_node(api, request)),
+    describe: || {
+        does("Removes a lost node and the records of everything on it")
+            .answers_empty(204, "The node is removed.")
+            .fails(&[404, 409])
+    },
+};
+
+const NODE_CLOSE: Action = Action {
+    endpoint: Endpoint::NodeClose,
+    access: Access::OfAll(Role::Operator),
+    handler: |api, request| Box::pin(cordons::close(api, request)),
+    describe: || {
+        does("Cordons a node and optionally drains it")
+            .reads(Schema::of::<v3::CordonRequest>())
+            .answers(200, "The node.", Schema::of::<v3::Node>())
+            .fails(&[404])
+    },
+};
+
+const NODE_OPEN: Action = Action {
+    endpoint: Endpoint::NodeOpen,
+    access: Access::OfAll(Role::Operator),
+    handler: |api, request| Box::pin(cordons::open(api, request)),
+    describe: || does("Uncordons a node").answers_empty(204, "The node is uncordoned.").fails(&[404]),
+};
+
+const NODE_DRAIN: Action = Action {
+    endpoint: Endpoint::NodeDrain,
+    access: Access::OfAll(Role::Viewer),
+    handler: |api, request| Box::pin(cordons::drain(api, request)),
+    describe: || {
+        does("Shows where a drain would move a node's instances, and why any cannot move")
+            .answers(200, "The planned or remaining moves.", Schema::of::<v3::Drain>())
+            .fails(&[404])
+    },
+};
+
+const REBALANCE_PLAN: Action = Action {
+    endpoint: Endpoint::RebalancePlan,
+    access: Access::OfAll(Role::Viewer),
+    handler: |api, _| Box::pin(rebalance::foresee(api)),
+    describe: || {
+        does("Shows which instances should move to other nodes, and why any cannot").answers(
+            200,
+            "The suggested moves.",
+            Schema::of::<v3::Rebalance>(),
+        )
+    },
+};
+
+const REBALANCE_BEGIN: Action = Action {
+    endpoint: Endpoint::RebalanceBegin,
+    access: Access::OfAll(Role::Operator),
+    handler: |api, request| Box::pin(rebalance::begin(api, request)),
+    describe: || {
+        does("Moves instances to better nodes, stopping each once its replacement is healthy")
+            .reads(Schema::of::<v3::RebalanceRequest>())
+            .answers(200, "The number of instances being moved.", Schema::of::<v3::Rebalance>())
+            .fails(&[404])
+    },
+};
+
+const REBALANCE_END: Action = Action {
+    endpoint: Endpoint::RebalanceEnd,
+    access: Access::OfAll(Role::Operator),
+    handler: |api, request| Box::pin(rebalance::end(api, request)),
+    describe: || {
+        does("Cancels the moves of instances that have no replacement yet")
+            .answers_empty(204, "The remaining moves are cancelled.")
+    },
+};
+
+const BREAKER_FORCE: Action = Action {
+    endpoint: Endpoint::BreakerForce,
+    access: Access::OfAll(Role::Admin),
+    handler: |api, request| Box::pin(breaker::force(api, request)),
+    describe: || {
+        does("Overrides the node-loss circuit breaker and marks unresponsive nodes as lost")
+            .query(&[text("node", "A node to mark as lost; repeatable. Default: all unresponsive nodes.")])
+            .answers(
+                200,
+                "The nodes are marked as lost and their instances will be replaced.",
+                Schema::of::<v3::GivenUp>(),
+            )
+            .fails(&[409])
+    },
+};
+
+const ORPHAN_LIST: Action = Action {
+    endpoint: Endpoint::OrphanList,
+    access: Access::OfAll(Role::Viewer),
+    handler: |api, _| Box::pin(orphans::list(api)),
+    describe: || {
+        does("Lists orphaned containers and why they have no assignment").answers(
+            200,
+            "The orphans, sorted by node.",
+            Schema::of::<v3::OrphanList>(),
+        )
+    },
+};
+
+const ORPHAN_ADOPT_PLAN: Action = Action {
+    endpoint: Endpoint::OrphanAdoptPlan,
+    access: Access::OfAll(Role::Viewer),
+    handler: |api, request| Box::pin(orphans::foresee_adoption(api, request)),
+    describe: || {
+        does("Performs a dry run of adopting orphans")
+            .query(&[text("id", "An orphan's ID; repeatable. Default: all orphans.")])
+            .answers(200, "The predicted result for each orphan.", Schema::of::<v3::Adoption>())
+            .fails(&[404])
+    },
+};
+
+const ORPHAN_ADOPT: Action = Action {
+    endpoint: Endpoint::OrphanAdopt,
+    access: Access::OfAll(Role::Operator),
+    handler: |api, request| Box::pin(orphans::adopt(api, request)),
+    describe: || {
+        does("Adopts orphaned containers as instances of their apps, without restarting them")
+            .query(&[text("id", "An orphan's ID; repeatable. Default: all orphans.")])
+            .answers(200, "The result for each orphan.", Schema::of::<v3::Adoption>())
+            .fails(&[404, 409])
+    },
+};
+
+const ORPHAN_DELETE: Action = Action {
+    endpoint: Endpoint::OrphanDelete,
+    access: Access::OfAll(Role::Operator),
+    handler: |api, request| Box::pin(orphans::remove(api, request)),
+    describe: || {
+        does("Stops and removes an orphaned container")
+            .answers_empty(204, "The node's agent will stop and remove the container.")
+            .fails(&[404])
+    },
+};

@@ -1,0 +1,227 @@
+//! The routes for events, logs, usage and exec sessions.
+
+use super::{events, exec, happenings, live, logs, stats, subscriptions};
+use crate::route::operation::{Parameter, does, flag, required, text, texts, words};
+use crate::route::{Access, Action, Endpoint, Route};
+use ::cluster::Role;
+use wire::schemas::Schema;
+use wire::to_wire;
+use wire::v2;
+use wire::v3;
+
+pub(crate) const ROUTES: &[Route] = &[
+    EVENTS.at("GET", "/v2/events"),
+    SUBSCRIPTION_LIST.at("GET", "/v2/eventSubscriptions"),
+    SUBSCRIPTION_ADD.at("POST", "/v2/eventSubscriptions"),
+    SUBSCRIPTION_REMOVE.at("DELETE", "/v2/eventSubscriptions"),
+    HAPPENINGS.at("GET", "/v3/events"),
+    STREAM.at("GET", "/v3/stream"),
+    INSTANCE_EXEC.at("GET", "/v3/instances/{instance}/exec"),
+    DEPLOYMENT_EVENTS.at("GET", "/v3/deployments/{deployment}/events"),
+    LOGS.at("GET", "/v3/logs"),
+    STATS.at("GET", "/v3/stats"),
+];
+
+const CALLBACK: Parameter = required("callbackUrl", "The `http` URL to post events to.");
+
+const EVENTS: Action = Action {
+    endpoint: Endpoint::Events,
+    access: Access::Of(Role::Viewer),
+    handler: |api, request| Box::pin(events::stream(api, request)),
+    describe: || {
+        does("Streams Marathon-compatible events as server-sent events")
+            .query(&[
+                texts("event_type", "Only events of this type."),
+                words("plan-format", "`light` omits groups from plans.", &["light"]),
+            ])
+            .answers_in(
+                200,
+                "A stream of `Event` objects, until either side disconnects.",
+                &[("text/event-stream", Schema::of::<v2::Event>())],
+            )
+            .redirects("This server is not the leader; get events from the leader.")
+    },
+};
+
+const SUBSCRIPTION_LIST: Action = Action {
+    endpoint: Endpoint::SubscriptionList,
+    access: Access::OfAll(Role::Operator),
+    handler: |api, _| Box::pin(async move { subscriptions::list(api) }),
+    describe: || does("Lists the event callback URLs").answers(200, "The URLs.", Schema::of::<v2::CallbackUrls>()),
+};
+
+const SUBSCRIPTION_ADD: Action = Action {
+    endpoint: Endpoint::SubscriptionAdd,
+    access: Access::OfAll(Role::Operator),
+    handler: |api, request| Box::pin(async move { subscriptions::add(api, request) }),
+    describe: || {
+        does("Subscribes a callback URL to events until the leader changes")
+            .query(&[CALLBACK])
+            .answers(200, "The event published for this change.", Schema::of::<v2::Event>())
+            .fails(&[403, 422])
+    },
+};
+
+const SUBSCRIPTION_REMOVE: Action = Action {
+    endpoint: Endpoint::SubscriptionRemove,
+    access: Access::OfAll(Role::Operator),
+    handler: |api, request| Box::pin(async move { subscriptions::remove(api, request) }),
+    describe: || {
+        does("Unsubscribes a callback URL")
+            .query(&[CALLBACK])
+            .answers(200, "The event published for this change.", Schema::of::<v2::Event>())
+            .fails(&[422])
+    },
+};
+
+const HAPPENINGS: Action = Action {
+    endpoint: Endpoint::Happenings,
+    access: Access::Of(Role::Viewer),
+    handler: |api, request| Box::pin(happenings::of_cluster(api, request)),
+    describe: || {
+        does("Lists or streams cluster events with readable messages, oldest first")
+            .query(&[
+                text("app", "Only events about this app, or this group and its contents."),
+                text("node", "Only events on this node."),
+                words("type", "Only events of this type.", &to_wire::TYPES),
+                text(
+                    "since",
+                    "Only events at or after this time: a timestamp such as `2026-11-28T12:00:00Z` or a duration \
+                         such as `10m`.",
+                ),
+                text("tail", "Number of past events to return. Default and maximum: 10,000."),
+                text("after", "Resume after this event ID, like the `Last-Event-ID` header."),
+                flag("follow", "Keep streaming new events until either side disconnects."),
+            ])
+            .answers_in(
+                200,
+                "Events as NDJSON or server-sent events.",
+                &[
+                    ("application/x-ndjson", Schema::of::<v3::ClusterEvent>()),
+                    ("text/event-stream", Schema::of::<v3::ClusterEvent>()),
+                ],
+            )
+            .fails(&[406, 422])
+    },
+};
+
+const STREAM: Action = Action {
+    endpoint: Endpoint::Stream,
+    access: Access::Of(Role::Viewer),
+    handler: |api, request| Box::pin(live::stream(api, request)),
+    describe: || {
+        does("Streams the state of apps, deployments, nodes and locks, followed by changes")
+            .local()
+            .answers_in(
+                200,
+                "Server-sent events: a `snapshot` at the start or after a gap, then `changes`.",
+                &[("text/event-stream", Schema::of::<v3::StreamPart>())],
+            )
+            .fails(&[406])
+    },
+};
+
+const INSTANCE_EXEC: Action = Action {
+    endpoint: Endpoint::InstanceExec,
+    access: Access::Of(Role::Operator),
+    handler: |api, request| Box::pin(exec::run(api, request)),
+    describe: || {
+        does("Runs a command in a container over a WebSocket, if the node allows it")
+            .query(&[
+                texts("command", "One argument of the command; repeat for each. Default: a shell."),
+                flag("tty", "Allocate a terminal."),
+                text("width", "Terminal width in columns. Default: 80."),
+                text("height", "Terminal height in rows. Default: 24."),
+                text("container", "The container to use in a pod."),
+                text("user", "The user to run as: a name, a UID, or `uid:group`."),
+                text("as", "Alternative to the `Ekiden-User` header for clients that cannot set headers."),
+            ])
+            .answers_empty(101, "The session starts. docs/exec.md describes its messages.")
+            .fails(&[403, 404, 409, 422, 426])
+    },
+};
+
+const DEPLOYMENT_EVENTS: Action = Action {
+    endpoint: Endpoint::DeploymentEvents,
+    access: Access::Of(Role::Viewer),
+    handler: |api, request| Box::pin(happenings::of_deployment(api, request)),
+    describe: || {
+        does("Streams a deployment's progress as server-sent events until it finishes")
+            .answers_in(
+                200,
+                "Events. The last is `result`, which contains the deployment.",
+                &[("text/event-stream", Schema::of::<v3::ClusterEvent>())],
+            )
+            .answers_empty(204, "The client has already received all events.")
+            .fails(&[404, 503])
+    },
+};
+
+const LOGS: Action = Action {
+    endpoint: Endpoint::Logs,
+    access: Access::Of(Role::Viewer),
+    handler: |api, request| Box::pin(logs::get(api, request)),
+    describe: || {
+        does("Returns container logs, merged across instances and nodes, including those of removed containers")
+            .query(&[
+                texts("app", "Logs of this app or pod."),
+                text("group", "Logs of all apps and pods in this group and its subgroups."),
+                text("deployment", "Logs of this deployment's apps since it started."),
+                texts("instance", "Only this instance, by instance ID or task ID."),
+                text("container", "Only this container of a pod."),
+                text(
+                    "since",
+                    "Only lines at or after this time: a timestamp such as `2026-11-28T12:00:00Z` or a duration such \
+                     as `10m`.",
+                ),
+                text("until", "Only lines before this time, in the same format as `since`."),
+                text("tail", "Number of past lines to return, up to 10,000. Default: `all`."),
+                flag("follow", "Keep streaming new lines until either side disconnects."),
+                text("stream", "Only this stream: `stdout` or `stderr`."),
+                text("grep", "Only lines that match this regular expression."),
+                flag("invert", "Only lines that do not match `grep`."),
+                flag("exact", "Return a job's exact output as Base64 chunks, where its node has captured it."),
+                flag("times", "Prefix each text line with its timestamp."),
+                flag("names", "Prefix each text line with its instance."),
+                text("download", "Return a file attachment: `plain` or `gz`."),
+                text("after", "Resume after this event ID, like the `Last-Event-ID` header."),
+            ])
+            .answers_in(
+                200,
+                "Log lines as text, NDJSON, or resumable server-sent events.",
+                &[
+                    ("text/plain", Schema::Text),
+                    ("application/x-ndjson", Schema::of::<v3::LoggedLine>()),
+                    ("text/event-stream", Schema::of::<v3::LogLines>()),
+                    ("application/gzip", Schema::Text),
+                ],
+            )
+            .fails(&[404, 406, 422])
+    },
+};
+
+const STATS: Action = Action {
+    endpoint: Endpoint::Stats,
+    access: Access::Of(Role::Viewer),
+    handler: |api, request| Box::pin(stats::get(api, request)),
+    describe: || {
+        does("Returns the CPU, memory, network and disk usage of instances for up to the last hour")
+            .query(&[
+                texts("app", "Only this app or pod."),
+                texts("instance", "Only this instance, by instance ID or task ID."),
+                texts("node", "Only instances on this node."),
+                text(
+                    "since",
+                    "Start of the range: a timestamp such as `2026-11-28T12:00:00Z` or a duration such as `1h`. \
+                     Default: `15m`. Without a filter, only current usage is returned.",
+                ),
+                text(
+                    "step",
+                    "Interval between data points: a multiple of `5s`, such as `1m`. The default gives at most 240 \
+                     points.",
+                ),
+            ])
+            .answers(200, "The resource usage.", Schema::of::<v3::Usage>())
+            .fails(&[404, 422])
+    },
+};

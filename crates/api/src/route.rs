@@ -1,0 +1,201 @@
+//! The declaration of a route: its path, access rule, handler and OpenAPI description.
+//!
+//! Each feature lists its routes in its own `routes.rs`. To add a route, add it there and to [`Endpoint`].
+
+pub(crate) mod operation;
+
+use crate::context::Api;
+use crate::transport::error::Error;
+use crate::transport::request::Request;
+use axum::response::Response;
+use cluster::Role;
+use futures::future::BoxFuture;
+use operation::Operation;
+
+/// A method and path, and the action that serves them.
+#[derive(Clone, Copy, Debug)]
+pub struct Route {
+    /// The method, in upper case. `HEAD` is served wherever `GET` is.
+    pub method: &'static str,
+    /// The path template. `{id}`, `{group}` and `{page}` match one or more segments, and other names exactly one.
+    pub path: &'static str,
+    pub(crate) action: Action,
+}
+
+/// An operation of the API. Several routes may share one.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Action {
+    pub(crate) endpoint: Endpoint,
+    pub(crate) access: Access,
+    pub(crate) handler: for<'a> fn(&'a Api, &'a Request) -> BoxFuture<'a, Result<Response, Error>>,
+    pub(crate) describe: fn() -> Operation,
+}
+
+impl Action {
+    /// Returns a route that serves this action.
+    pub(crate) const fn at(self, method: &'static str, path: &'static str) -> Route {
+        Route { method, path, action: self }
+    }
+}
+
+/// The permission that an endpoint requires.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Access {
+    /// No token is required, because the response reveals nothing about the cluster.
+    Everybody,
+    /// This role, within the token's scope.
+    Of(Role),
+    /// This role, with cluster-wide scope.
+    OfAll(Role),
+}
+
+/// The name of an action. It is also the OpenAPI operation ID, so a released name must not change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the route table documents each variant")]
+pub enum Endpoint {
+    AppCreate,
+    AppDelete,
+    AppExplain,
+    AppGet,
+    AppList,
+    AppListBelow,
+    AppPatch,
+    AppPatchMany,
+    AppPut,
+    AppPutMany,
+    AppRestart,
+    AppSummary,
+    AppSummaryList,
+    AppRollBack,
+    AppTaskDelete,
+    AppTaskList,
+    AppTaskListBelow,
+    AppTasksDelete,
+    AppVersionGet,
+    AppVersionHistory,
+    AppVersionList,
+    Audit,
+    BreakerForce,
+    Deploy,
+    DeploymentCancel,
+    DeploymentContinue,
+    DeploymentEnd,
+    DeploymentEvents,
+    DeploymentExplain,
+    DeploymentGet,
+    DeploymentHistory,
+    DeploymentList,
+    DeploymentPause,
+    DeploymentRollback,
+    EnvironmentGet,
+    EnvironmentList,
+    EnvironmentPut,
+    EnvironmentRemove,
+    Flow,
+    ErrorPage,
+    Events,
+    Happenings,
+    Help,
+    GroupApps,
+    GroupCreate,
+    GroupDelete,
+    GroupGet,
+    GroupPatch,
+    GroupPut,
+    GroupRestore,
+    GroupVersionGet,
+    GroupVersionList,
+    ImportCancel,
+    ImportGet,
+    ImportStart,
+    Info,
+    InstanceExec,
+    InstanceExplain,
+    Leader,
+    LeaderAbdicate,
+    LockAdd,
+    LockDelete,
+    LockGet,
+    LockList,
+    Logs,
+    LoggingGet,
+    LoggingSet,
+    LoginBegin,
+    LoginFinish,
+    LoginOfDevice,
+    LoginLook,
+    MemberList,
+    MemberRemove,
+    Metrics,
+    MetricsText,
+    NodeClose,
+    NodeDelete,
+    NodeDrain,
+    NodeExplain,
+    NodeGet,
+    NodeList,
+    NodeOpen,
+    OpenApi,
+    OrphanAdopt,
+    OrphanAdoptPlan,
+    OrphanDelete,
+    OrphanList,
+    Ping,
+    Ready,
+    RebalanceBegin,
+    RebalanceEnd,
+    RebalancePlan,
+    Plan,
+    PluginList,
+    PodCreate,
+    PodDelete,
+    PodGet,
+    PodInstanceDelete,
+    PodInstancesDelete,
+    PodList,
+    PodPut,
+    PodStatus,
+    PodStatusList,
+    PodVersionGet,
+    PodVersionList,
+    PolicyGet,
+    PolicyList,
+    PolicyRemove,
+    PolicySet,
+    QueueDelayDelete,
+    QueueList,
+    DataList,
+    PerfReportAdd,
+    PerfReportList,
+    DataRemove,
+    DataTake,
+    ReleaseGet,
+    ReleaseList,
+    ReleasePut,
+    Root,
+    SecretGet,
+    SecretList,
+    SecretRemove,
+    SecretSet,
+    SchemaApp,
+    SchemaGroup,
+    SessionBegin,
+    SessionEnd,
+    SessionGet,
+    SnapshotGet,
+    Stats,
+    Stream,
+    SubscriptionAdd,
+    SubscriptionList,
+    SubscriptionRemove,
+    TaskList,
+    TasksDelete,
+    TokenAdd,
+    TokenList,
+    TokenRevoke,
+    UiAsset,
+    UiPage,
+    VolumeList,
+    VolumeRemove,
+    VolumeRestore,
+}

@@ -1,0 +1,114 @@
+//! The routes for the web UI and the API's own documentation.
+
+use super::about;
+use crate::route::operation::{does, text};
+use crate::route::{Access, Action, Endpoint, Route};
+use crate::transport::ui;
+use wire::schemas::Schema;
+
+pub(crate) const ROUTES: &[Route] = &[
+    ROOT.at("GET", "/"),
+    UI_PAGE.at("GET", "/ui"),
+    UI_ASSET.at("GET", "/ui/assets/{asset}"),
+    UI_PAGE.at("GET", "/ui/{page}"),
+    HELP.at("GET", "/help"),
+    SCHEMA_APP.at("GET", "/v2/schemas/app"),
+    SCHEMA_GROUP.at("GET", "/v2/schemas/group"),
+    OPEN_API.at("GET", "/v3/openapi.json"),
+    ERROR_PAGE.at("GET", "/v3/errors/{code}"),
+];
+
+const ROOT: Action = Action {
+    endpoint: Endpoint::Root,
+    access: Access::Everybody,
+    handler: |api, request| Box::pin(async move { Ok(about::root(api, request)) }),
+    describe: || {
+        does("Serves the web UI to browsers and redirects other clients to it")
+            .local()
+            .answers_in(200, "The page.", &[("text/html", Schema::Text)])
+            .answers_empty(304, "Not modified.")
+            .redirects("Redirect to `/ui/`.")
+    },
+};
+
+const UI_PAGE: Action = Action {
+    endpoint: Endpoint::UiPage,
+    access: Access::Everybody,
+    handler: |api, request| Box::pin(async move { Ok(ui::page(api.config.ui, &request.headers)) }),
+    describe: || {
+        does("Serves the web UI's single-page application")
+            .local()
+            .answers_in(200, "The page.", &[("text/html", Schema::Text)])
+            .answers_empty(304, "Not modified.")
+    },
+};
+
+const UI_ASSET: Action = Action {
+    endpoint: Endpoint::UiAsset,
+    access: Access::Everybody,
+    handler: |api, request| Box::pin(async move { ui::asset(api.config.ui, &request.params.name, &request.headers) }),
+    describe: || {
+        does("Serves a file of the web UI")
+            .local()
+            .answers_in(
+                200,
+                "The file.",
+                &[("text/javascript", Schema::Text), ("text/css", Schema::Text), ("image/svg+xml", Schema::Text)],
+            )
+            .answers_empty(304, "Not modified.")
+            .fails(&[404])
+    },
+};
+
+const HELP: Action = Action {
+    endpoint: Endpoint::Help,
+    access: Access::Everybody,
+    handler: |_, _| Box::pin(async { Ok(about::help()) }),
+    describe: || does("Shows this list").local().answers_in(200, "An HTML page.", &[("text/html", Schema::Text)]),
+};
+
+const SCHEMA_APP: Action = Action {
+    endpoint: Endpoint::SchemaApp,
+    access: Access::Everybody,
+    handler: |_, _| Box::pin(async { Ok(about::app_schema()) }),
+    describe: || {
+        does("Returns the JSON Schema (draft 4) of an app definition").local().answers(
+            200,
+            "The schema.",
+            Schema::Object,
+        )
+    },
+};
+
+const SCHEMA_GROUP: Action = Action {
+    endpoint: Endpoint::SchemaGroup,
+    access: Access::Everybody,
+    handler: |_, _| Box::pin(async { Ok(about::group_schema()) }),
+    describe: || {
+        does("Returns the JSON Schema (draft 4) of a group").local().answers(200, "The schema.", Schema::Object)
+    },
+};
+
+const OPEN_API: Action = Action {
+    endpoint: Endpoint::OpenApi,
+    access: Access::Everybody,
+    handler: |_, _| Box::pin(async { Ok(about::openapi()) }),
+    describe: || does("Returns the OpenAPI document").local().answers(200, "OpenAPI 3.", Schema::Object),
+};
+
+const ERROR_PAGE: Action = Action {
+    endpoint: Endpoint::ErrorPage,
+    access: Access::Everybody,
+    handler: |_, request| Box::pin(async move { about::error_page(request) }),
+    describe: || {
+        does("Explains an error code and how to fix the error")
+            .query(&[
+                text("before", "Only deployments accepted before this time, including archived ones."),
+                text("limit", "With `before`: the number of most recent deployments to return. Default: 100."),
+                text("app", "Only deployments that change this app or pod."),
+            ])
+            .local()
+            .answers_in(200, "The page, as Markdown.", &[("text/markdown", Schema::Text)])
+            .fails(&[404])
+    },
+};
