@@ -116,7 +116,7 @@ fn ui_has_few_and_pinned_packages() {
 #[test]
 fn every_documented_feature_names_an_existing_test() {
     let files = sources();
-    let features = files.iter().find(|it| it.path == "docs/features.md").expect("the table of features");
+    let features = files.iter().find(|it| it.path == "docs/development/features.md").expect("the table of features");
     assert!(features.text.lines().filter(|it| it.starts_with("| A")).count() > 20, "the table is empty");
     assert_eq!(without_test(features, &files), NOTHING);
 }

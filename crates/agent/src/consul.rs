@@ -1,4 +1,4 @@
-//! The node's own Consul agent: what is registered there is made what runs and serves. `docs/consul.md` has the
+//! The node's own Consul agent: what is registered there is made what runs and serves. `docs/how-to/consul.md` has the
 //! rules for operators; [`model::catalog`] decides, this carries out.
 //!
 //! Nothing blocks on Consul: failed updates are retried with backoff. In the steady state Consul is polled but not

@@ -88,7 +88,7 @@ const WRITE_DEADLINE: Duration = Duration::from_mins(1);
 /// How long a stop may exceed its grace period.
 const STOP_MARGIN: Duration = Duration::from_secs(20);
 
-/// Maximum concurrent starts. More are no faster (see `docs/benchmarks.md`).
+/// Maximum concurrent starts. More are no faster (see `docs/reference/benchmarks.md`).
 const MAX_STARTS: usize = 8;
 
 /// An agent's Docker client. Clones share state.

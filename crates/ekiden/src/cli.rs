@@ -89,7 +89,7 @@ mod tests {
     }
 
     /// The command reference.
-    const REFERENCE: &str = include_str!("../../../docs/cli.md");
+    const REFERENCE: &str = include_str!("../../../docs/reference/cli.md");
 
     #[test]
     fn reference_lists_every_command() {

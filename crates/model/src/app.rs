@@ -140,7 +140,7 @@ pub struct RunSpec {
     pub mesos: bool,
     /// Pull before every start, even if the node has the image.
     pub force_pull: bool,
-    /// Extra options for Docker, each from an allow-list (`docs/marathon.md`).
+    /// Extra options for Docker, each from an allow-list (`docs/reference/api-v2.md`).
     pub parameters: Vec<(String, String)>,
     /// Whether the process gets a terminal.
     pub tty: bool,

@@ -204,7 +204,7 @@ impl AppVersion {
         ours.eq(theirs)
     }
 
-    /// Returns the minimum healthy and maximum total instance counts during an update (`docs/marathon.md`, Upgrade
+    /// Returns the minimum healthy and maximum total instance counts during an update (`docs/reference/api-v2.md`, Upgrade
     /// strategy). A resident app never exceeds its desired count: an old instance stops before its replacement starts.
     pub fn limits(&self) -> (u32, u32) {
         let (n, upgrade) = (self.spec.instances, self.spec.policy.upgrade);

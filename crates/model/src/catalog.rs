@@ -1,5 +1,5 @@
 //! Computes the Consul registrations for instances and the changes needed at a node's Consul agent. See
-//! `docs/consul.md`.
+//! `docs/how-to/consul.md`.
 //!
 //! Each registration carries its cluster and agent as metadata. Registrations without it, or from another cluster, are
 //! never touched. The node name is informational and follows renames. Registrations of another agent that shares the

@@ -1,4 +1,4 @@
-//! The data model, with one file per concept. `docs/glossary.md` defines the terms.
+//! The data model, with one file per concept. `docs/reference/glossary.md` defines the terms.
 
 mod address;
 mod app;

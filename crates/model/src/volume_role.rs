@@ -1,4 +1,4 @@
-//! The roles of persistent volumes, and the changes that users can request (`docs/volumes.md`).
+//! The roles of persistent volumes, and the changes that users can request (`docs/how-to/volumes-and-snapshots.md`).
 
 use super::{App, AppId, AppSpec, ImportSource, InstanceId, Moment, PersistentVolume, Reservation, Timestamp, Volume};
 use serde::{Deserialize, Serialize};

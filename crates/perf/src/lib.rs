@@ -8,7 +8,7 @@
 //! | [`calibration`] | The smallest detectable change on a host |
 //! | [`report`] | Report formats |
 //!
-//! This crate runs nothing and reads no clock; the caller supplies the measurements. `docs/performance.md` explains the
+//! This crate runs nothing and reads no clock; the caller supplies the measurements. `docs/how-to/performance-gates.md` explains the
 //! statistics.
 
 pub mod calibration;

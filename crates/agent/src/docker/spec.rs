@@ -1,6 +1,6 @@
 //! Builds the container definitions for an instance; `docker.rs` sends them.
 //!
-//! The environment variables match Marathon's (`docs/marathon.md`). Memory is a hard limit. CPU is a share, so idle
+//! The environment variables match Marathon's (`docs/reference/api-v2.md`). Memory is a hard limit. CPU is a share, so idle
 //! cores are available to any container and requests matter only under contention.
 
 use super::bound::{Places, Wanted};

@@ -136,7 +136,7 @@ const INSTANCE_EXEC: Action = Action {
                 text("user", "The user to run as: a name, a UID, or `uid:group`."),
                 text("as", "Alternative to the `Ekiden-User` header for clients that cannot set headers."),
             ])
-            .answers_empty(101, "The session starts. docs/exec.md describes its messages.")
+            .answers_empty(101, "The session starts. docs/how-to/monitoring.md describes its messages.")
             .fails(&[403, 404, 409, 422, 426])
     },
 };

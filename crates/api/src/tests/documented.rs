@@ -6,7 +6,7 @@ use wire::limits::{ITEMS_MAX, LISTS};
 
 #[test]
 fn documented_routes_match_served_routes() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/marathon.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/api-v2.md");
     let text = std::fs::read_to_string(path).unwrap();
     let documented: BTreeSet<(String, String)> = text
         .lines()
@@ -26,7 +26,7 @@ fn documented_routes_match_served_routes() {
 
 #[test]
 fn documented_list_limits_match_code() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/marathon.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/api-v2.md");
     let text = std::fs::read_to_string(path).unwrap();
     for (name, max) in LISTS {
         let is_there =

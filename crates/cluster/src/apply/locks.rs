@@ -1,7 +1,7 @@
 //! Acquires, extends, releases and enforces locks and pins.
 //!
 //! Locks block only user commands. Plans, agent reports and automatic rollbacks ignore them, so a locked app still
-//! recovers from failures. `docs/locks.md` lists the effect on each command.
+//! recovers from failures. `docs/how-to/locks.md` lists the effect on each command.
 
 use super::Changing;
 use super::deployments::deploy::{Target, Targets};

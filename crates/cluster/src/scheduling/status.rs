@@ -77,7 +77,7 @@ impl Word {
 pub struct Rule {
     /// The resulting status.
     pub word: Word,
-    /// A description of the condition. `docs/status.md` has the same sentence.
+    /// A description of the condition. `docs/reference/events-and-statuses.md` has the same sentence.
     pub holds_while: &'static str,
     holds: fn(&Facts<'_>) -> bool,
 }

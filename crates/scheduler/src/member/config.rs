@@ -74,7 +74,7 @@ impl Config {
             check_quorum: true,
             pre_vote: true,
             // Who follows hears what is committed with the next entries, or the next heartbeat: to tell it at once takes
-            // as many messages commit it (docs/decisions/0041).
+            // as many messages commit it (docs/explanation/design/raft-and-storage.md).
             skip_bcast_commit: true,
             // No lease reads: a paused leader would serve stale data.
             read_only_option: ReadOnlyOption::Safe,

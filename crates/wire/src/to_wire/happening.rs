@@ -7,7 +7,7 @@ use cluster::{
     AppId, Condition, Deployment, Event, Goal, Health, Instance, Lock, LockEnd, NodeStatus, Outcome, PathId, StopReason,
 };
 
-/// The event types, in the order of `docs/watching.md`.
+/// The event types, in the order of `docs/how-to/monitoring.md`.
 pub const TYPES: [&str; 42] = [
     "app-created",
     "app-changed",

@@ -155,7 +155,7 @@ pub fn status(it: &Deployment) -> &'static str {
     }
 }
 
-/// Returns the exit code for CI jobs, which `ekiden deploy --wait` also uses (`docs/cli.md`).
+/// Returns the exit code for CI jobs, which `ekiden deploy --wait` also uses (`docs/reference/cli.md`).
 const fn exit_code(outcome: &Outcome) -> u8 {
     match Failing::of(outcome) {
         None => 0,

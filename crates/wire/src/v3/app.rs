@@ -13,7 +13,7 @@ pub struct AppSummaryList {
     pub apps: Vec<AppSummary>,
 }
 
-/// An app's status. `docs/status.md` explains the values.
+/// An app's status. `docs/reference/events-and-statuses.md` explains the values.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AppStatus {

@@ -1,10 +1,10 @@
-//! The dump and restore lines of `docs/data.md` work with the entrypoint behaviour of the official images.
+//! The dump and restore lines of `docs/how-to/volumes-and-snapshots.md` work with the entrypoint behaviour of the official images.
 
 use super::project::{Project, image_id, replace, repository};
 
 /// Returns the documented app file that uses an official image, with the test image instead.
 fn documented(image: &str, test_image: &str) -> String {
-    let page = std::fs::read_to_string(repository("docs/data.md")).expect("the page exists");
+    let page = std::fs::read_to_string(repository("docs/how-to/volumes-and-snapshots.md")).expect("the page exists");
     let mut blocks = page.split("```").filter_map(|it| it.strip_prefix("yaml\n"));
     replace(blocks.find(|it| it.contains(image)).expect("the page has the example"), image, &image_id(test_image))
 }

@@ -1,5 +1,5 @@
 //! Checks the definitions in the directory `EKIDEN_MARATHON_SAMPLES`, such as the examples in Marathon's documentation.
-//! Each must round-trip or be rejected for a reason given in `docs/marathon.md`.
+//! Each must round-trip or be rejected for a reason given in `docs/reference/api-v2.md`.
 
 use crate::tests::world::{World, app};
 use serde_json::{Map, Value, json};
@@ -108,7 +108,7 @@ async fn samples_are_accepted_or_rejected_as_documented() {
         println!("skipped: EKIDEN_MARATHON_SAMPLES is not set");
         return;
     };
-    let docs = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/marathon.md")).unwrap();
+    let docs = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/api-v2.md")).unwrap();
     let mut found = Vec::new();
     files(Path::new(&folder), &mut found);
     let (mut accepted, mut refused) = (0, 0);

@@ -80,7 +80,7 @@ async fn resumes_or_sends_reset() {
 
 #[test]
 fn every_event_type_is_documented() {
-    let page = include_str!("../../../../../docs/watching.md");
+    let page = include_str!("../../../../../docs/how-to/monitoring.md");
     for kind in TYPES {
         assert!(page.contains(&format!("`{kind}`")), "{kind}");
     }

@@ -1,4 +1,4 @@
-//! The life cycle of persistent volumes: active, spare, retained, destroyed (`docs/volumes.md`).
+//! The life cycle of persistent volumes: active, spare, retained, destroyed (`docs/how-to/volumes-and-snapshots.md`).
 //!
 //! An app has at most as many active volumes as desired instances, apart from those whose instances still run, and
 //! instances are launched only on active volumes. A replacement therefore waits for the volume of the instance that it

@@ -185,7 +185,7 @@ fn app_waiting_for_its_turn_is_deploying() {
 
 #[test]
 fn documented_table_matches_rules() {
-    let text = include_str!("../../../../../docs/status.md");
+    let text = include_str!("../../../../../docs/reference/events-and-statuses.md");
     let rows: Vec<&str> = text.lines().filter(|it| it.starts_with("| `")).collect();
     let rules = RULES.iter().map(|it| format!("| `{}` | {} |", it.word.name(), it.holds_while));
     assert_eq!(rows, rules.collect::<Vec<_>>());

@@ -132,7 +132,7 @@ mod tests {
 
     #[test]
     fn docs_list_every_key() {
-        let docs = include_str!("../../../../../docs/app-file.md");
+        let docs = include_str!("../../../../../docs/reference/app-file.md");
         for (_, table) in all() {
             for (name, _) in table {
                 assert!(docs.contains(&format!("`{name}`")), "the app file reference does not mention `{name}`");

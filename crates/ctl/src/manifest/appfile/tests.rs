@@ -332,7 +332,7 @@ fn errors_have_position_and_suggestion() {
 
 #[test]
 fn every_example_of_the_documentation_is_valid() {
-    let docs = include_str!("../../../../../docs/app-file.md");
+    let docs = include_str!("../../../../../docs/reference/app-file.md");
     let examples: Vec<&str> = docs.split("```yaml\n").skip(1).filter_map(|it| it.split("```").next()).collect();
     assert!(!examples.is_empty());
     for it in examples {
