@@ -31,19 +31,20 @@ export const said = (it: Said): string => capital(it.status) + (it.reason === un
 
 /** `2 of 3 instances healthy`. */
 export function there({ instances: it }: AppSummary): string {
+  if (it.healthy > it.wanted) return `${it.healthy} ${it.healthy === 1 ? "instance" : "instances"} ${it.checked ? "healthy" : "running"}, ${it.wanted} desired`;
   return `${it.healthy} of ${it.wanted === 1 ? "1 instance" : `${it.wanted} instances`} ${it.checked ? "healthy" : "running"}`;
 }
 
 /** Marathon's names of reasons, as a sentence about a node. */
 export const REASONS: Record<string, string> = {
-  UnfulfilledRole: "offers another role",
+  UnfulfilledRole: "has a different role",
   UnfulfilledConstraint: "does not meet a constraint",
   NoCorrespondingReservationFound: "does not have the persistent volume",
-  AgentMaintenance: "is lost, resting after failures, or takes nothing new",
+  AgentMaintenance: "is lost, backing off after failures, or closed to new instances",
   InsufficientCpus: "has too few free CPUs",
   InsufficientMemory: "has too little free memory",
   InsufficientDisk: "has too little free disk",
   InsufficientGpus: "has too few free GPUs",
-  InsufficientPorts: "does not have the host ports free",
-  DeclinedScarceResources: "keeps scarce resources for others",
+  InsufficientPorts: "does not have the required host ports free",
+  DeclinedScarceResources: "is reserving scarce resources for other apps",
 };

@@ -77,7 +77,7 @@ async function assertAccessible(page) {
 
 browserTest("a new app gets the numbers and the .env text that were entered", async (page) => {
   await page.goto(`${BASE}/ui/new`);
-  await field(page, "Id").fill("/new/web");
+  await field(page, "ID").fill("/new/web");
   await field(page, "Image").fill(IMAGE);
   await field(page, "Instances").fill("0");
   const cpus = field(page, "CPUs");
@@ -118,8 +118,8 @@ browserTest("editing some fields leaves every other stored value unchanged", asy
   await field(page, "CPUs").press("End");
   await field(page, "CPUs").press("Backspace");
   await field(page, "CPUs").press("5");
-  await field(page, "Ports of the container").fill("");
-  await field(page, "Ports of the container").pressSequentially("54 dns");
+  await field(page, "Container ports").fill("");
+  await field(page, "Container ports").pressSequentially("54 dns");
   await field(page, "Network").selectOption("host");
   await field(page, "Network").selectOption("container/bridge");
   await save(page, "/edit/web");
@@ -160,7 +160,7 @@ browserTest("unsaved edits survive navigation and a concurrent change, and a rel
 
   await request("PUT", "/v2/apps/draft/web", { labels: { "a.b": "2" } });
   await page.getByRole("link", { name: "Continue editing" }).click();
-  await button(page, "Put my changes on theirs").click();
+  await button(page, "Apply my changes on top").click();
   await save(page, "/draft/web");
   const { env, labels } = await stored("/draft/web");
   assert.deepEqual([env, labels], [{ A: "not closed yet" }, { "a.b": "2" }]);
@@ -177,7 +177,7 @@ browserTest("a dialog keeps what was typed, and allows a base migration only whe
   await deploy(app("/base/web", { instances: 0 }));
   await page.goto(`${BASE}/ui/app/base/web`);
   await button(page, "Lock").click();
-  const reason = dialog.getByLabel("Why");
+  const reason = dialog.getByLabel("Reason");
   await reason.pressSequentially("load ");
   // This renders the dialog again.
   await dialog.getByRole("combobox").selectOption({ index: 0 });
@@ -187,12 +187,12 @@ browserTest("a dialog keeps what was typed, and allows a base migration only whe
 
   await page.goto(`${BASE}/ui/environments`);
   await button(page, "New preview…").click();
-  await dialog.getByLabel("Pull request, or a name").fill("7");
+  await dialog.getByLabel("Pull request or name").fill("7");
   // The server rejects this base, so the dialog stays open.
   await field(dialog, "Base").fill("/missing");
-  await dialog.getByLabel("Copy all others").check();
+  await dialog.getByLabel("Copy all other apps").check();
   const submit = async () => {
-    const [sent] = await Promise.all([page.waitForRequest((it) => it.method() === "PUT"), button(dialog, "Make it").click()]);
+    const [sent] = await Promise.all([page.waitForRequest((it) => it.method() === "PUT"), button(dialog, "Create").click()]);
     await sent.response();
     return sent.postDataJSON();
   };
@@ -219,7 +219,7 @@ browserTest("a failing deployment is rolled back with one confirmation, and only
   await page.getByRole("cell", { name: /^older/ }).nth(1).waitFor();
   await tab(page, "Overview");
   await page.getByText("older version").first().waitFor();
-  await button(page, "Stop").click();
+  await button(page, "Cancel").click();
   assert.equal(await dialog.getByText("Roll back").count(), 0);
   await button(dialog, "Keep deploying").click();
   await button(page, "Roll back").click();
@@ -255,7 +255,7 @@ browserTest("an earlier version and a deployment of several apps are rolled back
   await request("PUT", "/v2/apps/many/a", stuck);
   await page.goto(`${BASE}/ui/app/many/a?tab=versions`);
   await page.getByRole("button", { name: /^Roll back to/ }).last().click();
-  await dialog.getByText("It ends the deployment in progress.").waitFor();
+  await dialog.getByText("It cancels the deployment in progress.").waitFor();
   await button(dialog, "Roll back").click();
   await page.getByRole("note").getByText(/^Pinned/).waitFor();
   const { env, mem } = await stored("/many/a");
@@ -308,7 +308,7 @@ browserTest("volumes are listed, retained after a delete, restored, and destroye
   const row = (status) => page.getByRole("row", { name: new RegExp(`/data .*${status}`) });
   const confirm = async (name) => {
     assert.ok(await button(dialog, name).isDisabled());
-    await dialog.getByLabel("To go on, type").fill(id);
+    await dialog.getByLabel("To confirm, type").fill(id);
     await button(dialog, name).click();
     await dialog.waitFor({ state: "detached" });
   };

@@ -72,7 +72,7 @@ const taken = async (id, name) => {
 /** What no number is known of, and what has only one. */
 const UNSURE = [
   { name: "errors", parent: 0, child: 0, ratio: 1, low: 0, verdict: "pass" },
-  { name: "memory-growth", unit: "", verdict: "inconclusive", why: "not told by both sides in 5 of 5 blocks" },
+  { name: "memory-growth", unit: "", verdict: "inconclusive", why: "not reported by both sides in 5 of 5 blocks" },
 ];
 
 await promise("the types are those of the server", async () => {
@@ -84,16 +84,16 @@ await promise("the types are those of the server", async () => {
 await promise("a service is created, scaled, edited, broken, understood, rolled back and deleted", async () => {
   const page = await (await open(browser)).newPage();
   await page.goto(BASE);
-  await page.getByRole("link", { name: /New app|Create the first one/ }).first().click();
-  await page.getByLabel("Id", { exact: true }).fill("/mouse/web");
+  await page.getByRole("link", { name: /New app|Create an app/ }).first().click();
+  await page.getByLabel("ID", { exact: true }).fill("/mouse/web");
   await page.getByLabel("Image", { exact: true }).fill("ekiden-demo:1");
   await page.getByLabel("CPUs").fill("0.01");
   await page.getByLabel("Memory, MiB").fill("16");
   await page.getByLabel("Environment").fill("GREETING=hello");
   await page.getByLabel("Health check").selectOption("HTTP");
-  await page.getByLabel("Path of the check").fill("/health");
-  await page.getByRole("button", { name: "Say what will happen" }).click();
-  await page.locator(".review").getByText(/^Of its instances: .* launched/).waitFor();
+  await page.getByLabel("Check path").fill("/health");
+  await page.getByRole("button", { name: "Preview", exact: true }).click();
+  await page.locator(".review").getByText(/^Starts 1 instance/).waitFor();
   await page.getByRole("button", { name: "Create /mouse/web" }).click();
   await status(page, "Running");
   await lead(page, "1 of 1 instance healthy.");
@@ -120,7 +120,7 @@ await promise("a service is created, scaled, edited, broken, understood, rolled 
   await page.getByLabel("Environment").fill("GREETING=hello\nCOLOUR=blue");
   await page.getByRole("button", { name: "Review 1 change" }).click();
   await page.locator(".review .diff", { hasText: "env.COLOUR" }).waitFor();
-  await page.locator(".review").getByText(/^Of its instances: 3 are launched.* 3 end\.$/).waitFor();
+  await page.locator(".review").getByText(/^Starts 3 instances.* Stops 3 instances\.$/).waitFor();
   await page.getByRole("button", { name: "Save" }).click();
   await deed(page, "Change /mouse/web: succeeded");
   assert.equal((await api("GET", "/v2/apps/mouse/web")).json.app.env.COLOUR, "blue");
@@ -135,9 +135,9 @@ await promise("a service is created, scaled, edited, broken, understood, rolled 
   await page.getByRole("link", { name: "Overview" }).click();
   await status(page, "Delayed");
   await lead(page, /cannot pull image ekiden-demo:none-such/);
-  await lead(page, "3 instances of the version before still serve.");
+  await lead(page, "3 instances of the previous version are still running.");
   await page.getByRole("heading", { name: "Last failure" }).waitFor();
-  await page.getByRole("heading", { name: "Why it waits" }).waitFor();
+  await page.getByRole("heading", { name: "Retries" }).waitFor();
 
   await page.getByRole("link", { name: "Versions" }).click();
   await page.getByRole("button", { name: /^Roll back to/ }).first().click();
@@ -157,9 +157,9 @@ await promise("a service is created, scaled, edited, broken, understood, rolled 
   await page.getByRole("note").waitFor({ state: "detached" });
 
   await page.getByRole("button", { name: "Delete" }).click();
-  await page.locator("dialog").getByText("3 instances are ended:").waitFor();
+  await page.locator("dialog").getByText("3 instances are stopped:").waitFor();
   assert.ok(await page.locator("dialog").getByRole("button", { name: "Delete" }).isDisabled(), "its name is typed first");
-  await page.locator("dialog").getByLabel("To go on, type").fill("/mouse/web");
+  await page.locator("dialog").getByLabel("To confirm, type").fill("/mouse/web");
   await page.locator("dialog").getByRole("button", { name: "Delete" }).click();
   await deed(page, "Delete /mouse/web: succeeded");
   await eventually("it is gone", async () => (await api("GET", "/v2/apps/mouse/web")).status === 404);
@@ -193,7 +193,7 @@ await promise("the same is done with the keyboard alone", async () => {
   await keys.press("Enter");
   await page.locator("dialog textarea").waitFor();
   await keys.type("docker run --name keys -m 16m --cpus 0.01 -p 80:8080 ekiden-demo:1");
-  await tabTo(page.getByRole("button", { name: "Read it" }));
+  await tabTo(page.getByRole("button", { name: "Import" }));
   await keys.press("Enter");
   await tabTo(page.getByRole("button", { name: "Create /keys" }));
   await keys.press("Enter");
@@ -235,7 +235,7 @@ await promise("the same is done with the keyboard alone", async () => {
   await page.getByRole("note").waitFor({ state: "detached" });
 
   await palette("Delete /keys");
-  await page.locator("dialog").getByLabel("To go on, type").waitFor();
+  await page.locator("dialog").getByLabel("To confirm, type").waitFor();
   await keys.type("/keys");
   await keys.press("Enter");
   await eventually("it is gone", async () => (await api("GET", "/v2/apps/keys")).status === 404);
@@ -246,9 +246,9 @@ await promise("the same is done with the keyboard alone", async () => {
   await keys.press("n");
   await page.getByRole("heading", { name: "Nodes" }).waitFor();
   await keys.press("?");
-  await page.getByRole("heading", { name: "Keys" }).waitFor();
+  await page.getByRole("heading", { name: "Keyboard shortcuts" }).waitFor();
   await keys.press("Escape");
-  await page.getByRole("heading", { name: "Keys" }).waitFor({ state: "detached" });
+  await page.getByRole("heading", { name: "Keyboard shortcuts" }).waitFor({ state: "detached" });
 });
 
 await promise("a node is closed after it was said what cannot leave it, and opened again", async () => {
@@ -257,17 +257,17 @@ await promise("a node is closed after it was said what cannot leave it, and open
   await page.goto(`${BASE}/ui/node/${node}`);
   await page.getByRole("button", { name: "Drain" }).click();
   const dialog = page.locator("dialog");
-  await dialog.getByText(/cannot move|Nothing is on it/).first().waitFor();
-  await dialog.getByLabel("Why").fill("kernel update");
+  await dialog.getByText(/cannot move|No instances need to move/).first().waitFor();
+  await dialog.getByLabel("Reason").fill("kernel update");
   await dialog.getByText(`ekiden node drain ${node} --reason 'kernel update'`).waitFor();
   await dialog.getByRole("button", { name: "Cancel" }).click();
-  await page.getByRole("button", { name: "Cordon" }).click();
-  await dialog.getByLabel("Why").fill("kernel update");
-  await dialog.getByRole("button", { name: "Cordon" }).click();
+  await page.getByRole("button", { name: "Cordon", exact: true }).click();
+  await dialog.getByLabel("Reason").fill("kernel update");
+  await dialog.getByRole("button", { name: "Cordon", exact: true }).click();
   await page.getByText(/is cordoned by .*: kernel update/).first().waitFor();
-  await page.getByRole("button", { name: "Open", exact: true }).click();
-  await dialog.getByRole("button", { name: "Open" }).click();
-  await page.getByRole("button", { name: "Cordon" }).waitFor();
+  await page.getByRole("button", { name: "Uncordon", exact: true }).click();
+  await dialog.getByRole("button", { name: "Uncordon" }).click();
+  await page.getByRole("button", { name: "Cordon", exact: true }).waitFor();
   assert.equal((await api("GET", `/v3/nodes/${node}`)).json.status, "ready");
   await page.close();
 });
@@ -279,9 +279,9 @@ await promise("a lock is taken, seen, met by others, and broken with a reason", 
   await anna.getByRole("button", { name: "Lock…" }).click();
   const dialog = anna.locator("dialog");
   await dialog.getByLabel("Path").fill("/held");
-  await dialog.getByLabel("Why, for whoever meets it").fill("load test");
+  await dialog.getByLabel("Reason").fill("load test");
   await dialog.getByLabel("Your name").fill("anna");
-  await dialog.getByText("ekiden lock /held --reason 'load test' --for 2h").waitFor();
+  await dialog.getByText("ekiden lock /held --reason 'load test' --ttl 2h").waitFor();
   await dialog.getByRole("button", { name: "Lock" }).click();
   await anna.getByRole("row", { name: /\/held Locked anna/ }).waitFor();
 
@@ -289,7 +289,7 @@ await promise("a lock is taken, seen, met by others, and broken with a reason", 
   await ben.goto(`${BASE}/ui/apps?view=flat&filter=held`);
   await ben.getByRole("row", { name: /held\/web/ }).getByText("Locked").waitFor();
   await ben.getByRole("link", { name: "/held/web" }).click();
-  await ben.getByRole("note").getByText(/Locked by anna until .* as all of \/held: load test/).waitFor();
+  await ben.getByRole("note").getByText(/Locked by anna until .* as part of \/held: load test/).waitFor();
   await ben.getByRole("button", { name: "Scale" }).click();
   await ben.locator("dialog").getByLabel("Instances").fill("2");
   await ben.locator("dialog").getByRole("button", { name: "Scale" }).click();
@@ -298,10 +298,10 @@ await promise("a lock is taken, seen, met by others, and broken with a reason", 
   await ben.getByRole("note").getByRole("button", { name: "Unlock" }).click();
   await ben.locator("dialog").getByLabel("Your name").fill("ben");
   assert.ok(await ben.locator("dialog").getByRole("button", { name: "Break the lock" }).isDisabled(), "a reason is given first");
-  await ben.locator("dialog").getByLabel("Why it cannot wait for anna").fill("incident");
+  await ben.locator("dialog").getByLabel("Reason for breaking anna's lock").fill("incident");
   await ben.locator("dialog").getByRole("button", { name: "Break the lock" }).click();
   await ben.getByRole("note").waitFor({ state: "detached" });
-  await anna.getByText("Nothing is locked or pinned").waitFor();
+  await anna.getByText("No locks or pins").waitFor();
   await api("DELETE", "/v2/groups/held?force=true");
 });
 
@@ -313,59 +313,59 @@ await promise("a preview is made of a base, looked at, given another image, exte
   await page.getByRole("heading", { name: "Apps", exact: true }).waitFor();
   await page.keyboard.press("g");
   await page.keyboard.press("p");
-  await page.getByRole("heading", { name: "There are no environments" }).waitFor();
+  await page.getByRole("heading", { name: "No environments" }).waitFor();
   await page.getByRole("button", { name: "New preview…" }).click();
-  await dialog.getByLabel("Pull request, or a name").fill("7");
+  await dialog.getByLabel("Pull request or name").fill("7");
   await dialog.getByLabel("Base", { exact: true }).fill("/base");
-  await dialog.getByLabel("App of the base").fill("api");
-  const image = dialog.getByLabel("Its image here");
+  await dialog.getByLabel("Base app").fill("api");
+  const image = dialog.getByRole("textbox", { name: /^Image/ });
   assert.equal(await image.inputValue(), "ekiden-demo:1", "that of the base is where it begins");
   await image.fill("ekiden-demo-shell:1");
   await dialog.getByText("ekiden preview up --pr 7 --base /base --set api=ekiden-demo-shell:1 --ttl 72h").waitFor();
-  await dialog.getByRole("button", { name: "Make it" }).click();
+  await dialog.getByRole("button", { name: "Create" }).click();
   await page.getByRole("heading", { name: "/previews/pr-7" }).waitFor();
-  await lead(page, /^1 app here, and all others are those of \/base\. It is there until .*, in (2 d 23 h|3 d)\.$/);
+  await lead(page, /^Runs 1 app; the rest come from \/base\. Expires .*, in (2 d 23 h|3 d)\.$/);
   await page.getByRole("row", { name: /^api Running ekiden-demo-shell:1 \S+:\d+ api-pr-7-previews\.service\.consul/ }).waitFor();
 
   // Who comes to the app itself learns what it is.
   await page.getByRole("link", { name: "api", exact: true }).click();
-  await page.getByText("It stands in for /base/api in the environment /previews/pr-7, which is there until").waitFor();
+  await page.getByText("Replaces /base/api in environment /previews/pr-7. Expires").waitFor();
   await page.getByRole("link", { name: "/previews/pr-7", exact: true }).click();
 
-  await page.getByRole("button", { name: "Swap the image of api" }).click();
+  await page.getByRole("button", { name: "Change image of api" }).click();
   assert.equal(await image.inputValue(), "ekiden-demo-shell:1");
   await image.fill("ekiden-demo:1");
   await dialog.getByText("ekiden preview swap 7 api=ekiden-demo:1").waitFor();
-  await dialog.getByRole("button", { name: "Swap" }).click();
-  await deed(page, "Swap the image of /previews/pr-7/api: succeeded");
+  await dialog.getByRole("button", { name: "Change image" }).click();
+  await deed(page, "Change the image of /previews/pr-7/api: succeeded");
   await page.getByRole("row", { name: /^api Running ekiden-demo:1 / }).waitFor();
 
   await page.getByRole("button", { name: "Extend" }).click();
-  await dialog.getByLabel("From now on for").fill("20d");
+  await dialog.getByLabel("New lifetime, from now").fill("20d");
   await dialog.getByText("ekiden preview extend 7 --ttl 20d").waitFor();
   await dialog.getByRole("button", { name: "Extend" }).click();
   await lead(page, /in (19|20) d\.$/);
 
-  await page.getByRole("button", { name: "Sleep" }).click();
-  await dialog.getByText("ekiden preview sleep 7").waitFor();
-  await dialog.getByRole("button", { name: "Put it to sleep" }).click();
-  await lead(page, /It sleeps: its apps run nothing until somebody wakes them\.$/);
-  await page.getByText("Put to sleep /previews/pr-7: succeeded").waitFor();
-  await page.getByRole("button", { name: "Wake" }).click();
-  await dialog.getByText("ekiden preview wake 7").waitFor();
-  await dialog.getByRole("button", { name: "Wake it" }).click();
+  await page.getByRole("button", { name: "Suspend" }).click();
+  await dialog.getByText("ekiden preview suspend 7").waitFor();
+  await dialog.getByRole("button", { name: "Suspend" }).click();
+  await lead(page, /Suspended: its apps have no instances until you resume it\.$/);
+  await page.getByText("Suspend /previews/pr-7: succeeded").waitFor();
+  await page.getByRole("button", { name: "Resume" }).click();
+  await dialog.getByText("ekiden preview resume 7").waitFor();
+  await dialog.getByRole("button", { name: "Resume" }).click();
   await lead(page, /in (19|20) d\.$/);
   await page.getByRole("row", { name: /^api Running ekiden-demo:1 / }).waitFor();
 
   await page.keyboard.press("Control+k");
-  await page.getByRole("combobox", { name: "Name of a page, app, node or action" }).fill("End /previews/pr-7");
-  await page.getByRole("option", { name: /^End \/previews\/pr-7/ }).waitFor();
+  await page.getByRole("combobox", { name: "Name of a page, app, node or action" }).fill("Delete /previews/pr-7");
+  await page.getByRole("option", { name: /^Delete \/previews\/pr-7\s*ekiden env remove/ }).waitFor();
   await page.keyboard.press("Enter");
   await dialog.getByText("/previews/pr-7/api, 1 instance").waitFor();
-  assert.ok(await dialog.getByRole("button", { name: "End it" }).isDisabled(), "its name is typed first");
-  await dialog.getByLabel("To go on, type").fill("/previews/pr-7");
-  await dialog.getByRole("button", { name: "End it" }).click();
-  await page.getByRole("heading", { name: "There are no environments" }).waitFor();
+  assert.ok(await dialog.getByRole("button", { name: "Delete" }).isDisabled(), "its name is typed first");
+  await dialog.getByLabel("To confirm, type").fill("/previews/pr-7");
+  await dialog.getByRole("button", { name: "Delete" }).click();
+  await page.getByRole("heading", { name: "No environments" }).waitFor();
   assert.equal((await api("GET", "/v2/apps/previews/pr-7/api")).status, 404);
   assert.equal((await api("GET", "/v2/apps/base/api")).status, 200);
   await api("DELETE", "/v2/groups/base?force=true");
@@ -380,26 +380,26 @@ await promise("a job says how it ran and when it will, and is run by hand", asyn
   await page.getByRole("row", { name: /^\/jobs\/report Idle next run / }).waitFor();
   await page.getByRole("row", { name: /^\/jobs\/migrate Failed: exit code 3/ }).waitFor();
   await page.getByRole("link", { name: "/jobs/report" }).click();
-  await lead(page, /^It has not run yet\. Next run at /);
-  assert.equal(await page.getByRole("heading", { name: "Where it answers" }).count(), 0);
+  await lead(page, /^No runs yet\. Next run at /);
+  assert.equal(await page.getByRole("heading", { name: "Endpoints" }).count(), 0);
   await page.getByRole("button", { name: "Run now" }).click();
   await dialog.getByText("ekiden run /jobs/report").waitFor();
   await dialog.getByRole("button", { name: "Run now" }).click();
-  await lead(page, /^It ran last \d+ s ago, and succeeded\. Next run at /);
+  await lead(page, /^The last run succeeded \d+ s ago\. Next run at /);
   await status(page, "Idle");
   await page.getByRole("row", { name: /^1 succeeded / }).getByRole("link", { name: "Logs of run 1" }).click();
   await page.getByRole("log").locator(".said", { hasText: "a report" }).waitFor();
 
   await page.getByRole("button", { name: "Suspend" }).click();
   await dialog.getByRole("button", { name: "Suspend" }).click();
-  await lead(page, "It does not run until it is resumed.");
+  await lead(page, "The job does not run until you resume it.");
   await page.getByRole("button", { name: "Resume" }).click();
   await dialog.getByRole("button", { name: "Resume" }).click();
   await lead(page, /Next run at /);
 
   await page.goto(`${BASE}/ui/app/jobs/migrate`);
-  await lead(page, /^It ran last \d+ s ago, and failed: exited with code 3\./);
-  await page.getByRole("group", { name: "Its last lines" }).getByText("no column").waitFor();
+  await lead(page, /^The last run failed \d+ s ago: exited with code 3\./);
+  await page.getByRole("group", { name: "Last log lines" }).getByText("no column").waitFor();
   await api("DELETE", "/v2/groups/jobs?force=true");
 });
 
@@ -409,11 +409,11 @@ await promise("a release is read, promoted by a line to copy, and its way is tol
   await page.getByRole("heading", { name: "Apps", exact: true }).waitFor();
   await page.keyboard.press("g");
   await page.keyboard.press("r");
-  await page.getByRole("heading", { name: "There are no releases" }).waitFor();
+  await page.getByRole("heading", { name: "No releases" }).waitFor();
   // The page was loaded only now: the keyboard is at its heading all the same.
   await page.locator("h1:focus", { hasText: "Releases" }).waitFor();
-  await page.getByRole("link", { name: "Flow" }).click();
-  await page.getByRole("heading", { name: "No release has arrived" }).waitFor();
+  await page.getByRole("link", { name: "Stats" }).click();
+  await page.getByRole("heading", { name: "No releases deployed" }).waitFor();
 
   await release("/shop/1.4.0");
   await page.getByRole("link", { name: "Releases" }).last().click();
@@ -421,10 +421,10 @@ await promise("a release is read, promoted by a line to copy, and its way is tol
   assert.equal(await page.getByRole("link", { name: "9f31c2e0" }).getAttribute("href"), "https://git.example/shop/commit/9f31c2e0aa");
   await page.getByRole("link", { name: "1.4.0" }).click();
   await page.getByRole("heading", { name: "1.4.0", level: 1 }).waitFor();
-  await page.getByRole("region", { name: "What has changed" }).getByRole("listitem").getByText("sorting (9f31c2e0)").waitFor();
+  await page.getByRole("region", { name: "Release notes" }).getByRole("listitem").getByText("sorting (9f31c2e0)").waitFor();
   await page.getByRole("region", { name: "Images" }).getByText("ekiden-demo:1@sha256:5e1f").waitFor();
-  await page.getByText(/^Nowhere yet/).waitFor();
-  await page.getByRole("button", { name: "Promote…" }).click();
+  await page.getByText(/^This release has not been promoted/).waitFor();
+  await page.getByRole("button", { name: "Show promote command" }).click();
   await page.locator("dialog").getByText("ekiden promote /shop/1.4.0 --to ENV").waitFor();
   await page.keyboard.type("production");
   await page.locator("dialog").getByText("ekiden promote /shop/1.4.0 --to production").waitFor();
@@ -437,14 +437,14 @@ await promise("a release is read, promoted by a line to copy, and its way is tol
   await page.getByRole("link", { name: "/shop/1.4.0", exact: true }).waitFor();
 
   await page.goto(`${BASE}/ui/flow?to=production`);
-  await lead(page, /^Half of the releases are in production 2 h after their commit, nine of ten after 2 h: within the target of 3 h\. Most of that time is build, .*: (99|100) %\.$/);
+  await lead(page, /^Lead time to production is 2 h at the median and 2 h at p90: within the target of 3 h\. The slowest stage is build \(.*\), with (99|100) % of the time\.$/);
   await page.getByRole("row", { name: /^\/shop\/1\.4\.0 production / }).getByRole("img", { name: /^build 2 h/ }).waitFor();
   await page.getByRole("button", { name: "Table" }).click();
   await page.getByRole("columnheader", { name: "health" }).waitFor();
   assert.equal(new URL(page.url()).search, "?to=production&view=table");
   await page.getByLabel("Environment").selectOption("any");
   await page.getByLabel("Days").selectOption("7");
-  await page.getByText("ekiden flow --days 7").waitFor();
+  await page.getByText("ekiden release stats --days 7").waitFor();
   await page.goto(`${BASE}/ui/flow?to=staging`);
   await page.getByText("Nothing was deployed to staging in the last 30 days.").waitFor();
   await api("DELETE", "/v2/groups/shop?force=true");
@@ -459,7 +459,7 @@ await promise("builds that got slower are seen beside those before, in plots and
   await keys.type("performance");
   await page.getByRole("option", { name: /^Performance/ }).waitFor();
   await keys.press("Enter");
-  await page.getByRole("heading", { name: "No builds were compared" }).waitFor();
+  await page.getByRole("heading", { name: "No performance reports" }).waitFor();
   await page.getByText("ekiden perf run --app pay/api --child IMAGE").waitFor();
   assert.equal(await page.getByRole("link", { name: "Performance" }).getAttribute("aria-current"), "page");
 
@@ -467,7 +467,7 @@ await promise("builds that got slower are seen beside those before, in plots and
   await compared("/shop/api", "bbbb2222ff", "main", "fail", [1.582, 1.373, 1.822], UNSURE);
   await compared("/shop/web", "cccc3333ff", "sorting", "warn", [1.07, 1.06, 1.08]);
   await page.reload();
-  await page.getByRole("row", { name: /^\/shop\/web warn somewhat worse than the build before: cpu-per-request \+7\.0 % \d+ s ago cccc3333 sorting 41$/ }).waitFor();
+  await page.getByRole("row", { name: /^\/shop\/web warn slightly worse than the baseline: cpu-per-request \+7\.0 % \d+ s ago cccc3333 sorting 41$/ }).waitFor();
   await page.getByLabel("Branch").selectOption("main");
   await page.getByRole("link", { name: "/shop/web" }).waitFor({ state: "detached" });
   assert.equal(await page.getByRole("link", { name: "bbbb2222" }).getAttribute("href"), "https://git.example/shop/commit/bbbb2222ff");
@@ -476,30 +476,30 @@ await promise("builds that got slower are seen beside those before, in plots and
 
   await page.locator("h1:focus", { hasText: "/shop/api" }).waitFor();
   assert.equal(new URL(page.url()).search, "?branch=main", "the branch stays");
-  await lead(page, "fail The newest build is worse than the build before: cpu-per-request +58.2 %.");
-  const newest = page.getByRole("region", { name: "The newest report" });
+  await lead(page, "fail The latest build is worse than the baseline: cpu-per-request +58.2 %.");
+  const newest = page.getByRole("region", { name: "Latest report" });
   await newest.getByRole("row", { name: /^cpu-per-request 1\.6 ms 2\.531 ms \+58\.2 % \+37\.3 % … \+82\.2 % fail –$/ }).waitFor();
   await newest.getByRole("row", { name: /^errors 0 0 0\.0 % −100 % … \+∞ % pass –$/ }).waitFor();
-  await newest.getByRole("row", { name: /^memory-growth – – – – inconclusive not told by both sides/ }).waitFor();
-  await page.getByRole("img", { name: "cpu-per-request, the last 2 reports. The newest: +58.2 %, with 95 % certainty +37.3 % … +82.2 %, fail." }).waitFor();
+  await newest.getByRole("row", { name: /^memory-growth – – – – inconclusive not reported by both sides/ }).waitFor();
+  await page.getByRole("img", { name: "cpu-per-request, the last 2 reports. Latest: +58.2 %, 95 % confidence interval +37.3 % … +82.2 %, fail." }).waitFor();
   await page.getByRole("button", { name: "Table" }).focus();
   await keys.press("Enter");
   await page.getByRole("row", { name: /aaaa1111 main pass \+1\.6 % −1\.0 % … \+4\.0 % – –$/ }).waitFor();
   assert.equal(new URL(page.url()).search, "?branch=main&view=table");
   await page.goto(`${BASE}/ui/performance/shop/api?branch=none`);
-  await page.getByText("No build of none was compared.").waitFor();
+  await page.getByText("No reports for branch none.").waitFor();
 });
 
 await promise("data that were taken are listed, each with the line by which an app begins with them", async () => {
   const page = await (await open(browser)).newPage();
   await page.goto(`${BASE}/ui/environments`);
   await page.getByRole("link", { name: "Data", exact: true }).click();
-  await page.getByRole("heading", { name: "No data were taken" }).waitFor();
+  await page.getByRole("heading", { name: "No snapshots" }).waitFor();
   await page.getByText("ekiden data snapshot /staging/db --name staging-db").waitFor();
   await taken("/kept/db", "kept-db");
   const { id } = (await api("GET", "/v3/data")).json.snapshots[0];
   await page.reload();
-  await page.getByRole("row", { name: new RegExp(`^/kept-db /kept/db \\d+ s ago .* MiB kept \\S+ ekiden data import APP ${id} `) }).waitFor();
+  await page.getByRole("row", { name: new RegExp(`^/kept-db /kept/db \\d+ s ago .* MiB ready \\S+ ekiden data import APP ${id} `) }).waitFor();
   await page.getByRole("button", { name: `Copy the command for ${id}` }).waitFor();
   await page.getByRole("link", { name: "/kept/db" }).click();
   await status(page, "Running");
@@ -540,13 +540,13 @@ await promise("axe finds nothing on any page, in both themes, wide and narrow", 
     ["/ui/locks", "Locks"], ["/ui/locks", "Locks", click("Lock…")], ["/ui/locks", "Locks", click("Unlock /seen")], ["/ui/app/seen/web", "web", click("Lock")],
     ["/ui/secrets", "Secrets"], ["/ui/app/seen/job", "job"], ["/ui/app/seen/job", "job", click("Run now")],
     ["/ui/environments", "Environments"], ["/ui/environments", "Environments", click("New preview…")],
-    ["/ui/environment/previews/seen", "/previews/seen"], ["/ui/environment/previews/seen", "/previews/seen", click("End")],
+    ["/ui/environment/previews/seen", "/previews/seen"], ["/ui/environment/previews/seen", "/previews/seen", click("Delete")],
     ["/ui/environment/none", "/none"], ["/ui/app/previews/seen/web", "web"],
-    ["/ui/releases", "Releases"], ["/ui/release/seen/1.0.0", "1.0.0"], ["/ui/release/seen/1.0.0", "1.0.0", click("Promote…")], ["/ui/release/none", "none"],
-    ["/ui/flow", "Flow"], ["/ui/flow?view=table", "Flow"], ["/ui/flow?to=none", "Flow"],
+    ["/ui/releases", "Releases"], ["/ui/release/seen/1.0.0", "1.0.0"], ["/ui/release/seen/1.0.0", "1.0.0", click("Show promote command")], ["/ui/release/none", "none"],
+    ["/ui/flow", "Release stats"], ["/ui/flow?view=table", "Release stats"], ["/ui/flow?to=none", "Release stats"],
     ["/ui/performance", "Performance"], ["/ui/performance/seen/web", "/seen/web"], ["/ui/performance/seen/web?view=table", "/seen/web"], ["/ui/performance/none", "/none"],
     ["/ui/data", "Data"], ["/ui/volumes", "Volumes"],
-    ["/ui/none", "There is no such page"], ["/ui/apps", "Apps", async (page) => page.keyboard.press("Control+k")],
+    ["/ui/none", "Page not found"], ["/ui/apps", "Apps", async (page) => page.keyboard.press("Control+k")],
   ];
   const found = [];
   const page = await (await open(browser)).newPage();
@@ -602,7 +602,7 @@ await promise("lines are read as they are written, searched, held and downloaded
   }
   const page = await (await open(browser)).newPage();
   await page.goto(`${BASE}/ui/app/lines/web`);
-  await page.getByRole("link", { name: "Logs" }).click();
+  await page.getByRole("link", { name: "Logs", exact: true }).click();
   const log = page.getByRole("log");
   const said = (word) => log.locator(".said", { hasText: word });
   for (let n = 0; n < 4; n++) await said(`GET /hello-${n} `).waitFor();
@@ -622,7 +622,7 @@ await promise("lines are read as they are written, searched, held and downloaded
   await other.close();
   await page.getByRole("button", { name: "Follow" }).click();
   await write("hello-1");
-  await page.getByText("1 lines since it was held.").waitFor();
+  await page.getByText("Paused. New lines: 1").waitFor();
   assert.equal(await said("hello-1").count(), 1);
   await page.getByRole("button", { name: "Follow" }).click();
   await eventually("what was held is shown", async () => (await said("hello-1").count()) === 2);
@@ -630,14 +630,14 @@ await promise("lines are read as they are written, searched, held and downloaded
   const text = await (await fetch(`${BASE}${file}`)).text();
   assert.match(text, /^GET \/hello-1 .*\nGET \/hello-2 .*\nGET \/hello-1 .*\n$/);
   await page.getByLabel("Find").fill("(");
-  await page.getByRole("alert").getByText("grep").waitFor();
+  await page.getByRole("alert").getByText("not a valid regular expression").waitFor();
 
   await api("POST", "/v2/apps", web("/lines/crash", { args: ["--exit-after-ms", "200"], healthChecks: [] }));
   await eventually("it fails", async () => (await api("GET", "/v2/apps/lines/crash")).json.app.lastTaskFailure);
   await page.goto(`${BASE}/ui/apps?view=flat`);
   await page.getByRole("link", { name: "crash" }).filter({ visible: true }).last().click();
-  await page.getByRole("group", { name: "Its last lines" }).getByText("exiting after").first().waitFor();
-  await page.getByRole("link", { name: "What it wrote" }).click();
+  await page.getByRole("group", { name: "Last log lines" }).getByText("exiting after").first().waitFor();
+  await page.getByRole("link", { name: "Show logs" }).click();
   await said("exiting after").first().waitFor();
   await api("DELETE", "/v2/groups/lines?force=true");
 });
@@ -648,7 +648,7 @@ await promise("a shell is opened in an instance, typed into, and left", async ()
   const page = await (await open(browser)).newPage();
   await page.goto(`${BASE}/ui/app/shell/web?tab=terminal`);
   await page.getByRole("button", { name: "Open a shell" }).click();
-  await page.getByText("It is open.").waitFor();
+  await page.getByText("Connected. Press F6").waitFor();
   const keys = page.keyboard;
   const screen = page.locator(".screen .xterm-rows");
   await keys.type("echo $((6*7)) >/tmp/x; cat /tmp/x\n");
@@ -674,7 +674,7 @@ await promise("a shell is opened in an instance, typed into, and left", async ()
   await page.getByRole("button", { name: "Close the shell" }).and(page.locator(":focus")).waitFor();
   await page.locator(".screen").click();
   await keys.type("exit 3\n");
-  await page.getByText("It has ended with exit code 3.").waitFor();
+  await page.getByText("The shell exited with code 3.").waitFor();
   const { events } = await (await fetch(`${BASE}/v3/events?type=instance-entered`)).text().then((it) => ({ events: it.trim().split("\n").map((line) => JSON.parse(line)) }));
   assert.equal(events.at(-1).app, "/shell/web");
   await api("DELETE", "/v2/groups/shell?force=true");
@@ -726,7 +726,7 @@ await promise("a killed container shows at once, and twelve tabs are live on one
   await api("PUT", "/v2/apps/tabs/web", { instances: 1 });
   for (const page of pages) await lead(page, "1 of 1 instance healthy.");
   await api("DELETE", "/v2/apps/tabs/web");
-  for (const page of pages) await page.getByText("There is no app /tabs/web.").waitFor();
+  for (const page of pages) await page.getByText("App /tabs/web not found.").waitFor();
 });
 
 await promise("tabs agree also where the browser has no locks", async () => {
@@ -801,7 +801,7 @@ await promise("a server that is away is said to be, with the age of what is show
   tolerated.away = true;
   await server("kill");
   for (const it of all) {
-    await it.getByRole("alert").getByText(/The server has not answered since .* What you see is \d+ s old\./).waitFor();
+    await it.getByRole("alert").getByText(/The server has not responded since .* This data is \d+ s old\./).waitFor();
     await it.getByRole("status").getByText("Reconnecting").waitFor();
   }
   await lead(page, "1 of 1 instance healthy.");
@@ -828,12 +828,12 @@ await promise("who logs in by a token sees his part, and no button that he may n
   const page = await (await open(browser)).newPage();
   const logIn = async (token) => {
     await page.getByRole("heading", { name: "Log in" }).waitFor();
-    await page.getByLabel("Your token").fill(token);
+    await page.getByLabel("Token").fill(token);
     await page.keyboard.press("Enter");
   };
   await page.goto(BASE);
   await logIn("mistyped");
-  await page.getByRole("alert").getByText("this needs a token").waitFor();
+  await page.getByRole("alert").getByText("Authentication failed").waitFor();
   await page.evaluate(AXE);
   const { violations } = await page.evaluate((tags) => globalThis.axe.run({ runOnly: tags }), TAGS);
   assert.deepEqual(violations.map((it) => it.id), []);
@@ -848,7 +848,7 @@ await promise("who logs in by a token sees his part, and no button that he may n
   assert.equal(await page.getByRole("link", { name: "Terminal" }).count(), 0);
   await page.keyboard.press("Control+k");
   await page.keyboard.type("scale");
-  await page.getByText("Nothing has that name.").waitFor();
+  await page.getByText("No results.").waitFor();
   await page.keyboard.press("Escape");
   await page.getByRole("link", { name: "About" }).click();
   await page.getByText("You are anna: viewer of /mine").waitFor();

@@ -33,14 +33,14 @@ const tasks = {
     await ben.goto(`${first}/ui/`);
     await ben.getByRole("button", { name: "Log in with Example ID" }).click();
     await signIn(ben, "ben");
-    await ben.getByRole("alert").getByText("'ben@pay.example' may do nothing here: no role is for his groups 'all'").waitFor();
+    await ben.getByRole("alert").getByText("'ben@pay.example' has no access: no role is granted to the groups 'all'").waitFor();
     assert.ok(!ben.url().includes("code="), "what is good once is not left in the address");
 
     const page = await fresh();
     await page.goto(`${first}/ui/locks`);
     await page.getByRole("button", { name: "Log in with Example ID" }).click();
     await signIn(page, "anna");
-    await page.getByRole("heading", { name: "Locks" }).waitFor();
+    await page.getByRole("heading", { name: "Locks", exact: true }).waitFor();
     const cookies = await page.context().cookies(first);
     const kept = cookies.find((it) => it.name === "ekiden-token");
     assert.deepEqual([kept.httpOnly, kept.sameSite], [true, "Strict"]);

@@ -21,3 +21,4 @@ export { charts, failures, gist } from "../src/lib/stats.ts";
 export { job as ran } from "../src/pages/app/headline.ts";
 export { WORDS, said, there, tone } from "../src/status.ts";
 export { marked, plain } from "../src/lib/lines.ts";
+export { fieldError, summarize } from "../src/lib/errors.ts";

@@ -31,10 +31,11 @@ test("the server's words are shown as they are, each with its look", () => {
     [{ status: "waiting", reason: "memory" }, "Waiting: memory", "wait"],
     [{ status: "crash-looping", reason: "exit code 1" }, "Crash-looping: exit code 1", "bad"],
   ]) assert.deepEqual([it.said(given), it.tone(given.status)], [text, tone]);
-  const document = readFileSync(new URL("../../docs/status.md", import.meta.url), "utf8");
+  const document = readFileSync(new URL("../../docs/reference/events-and-statuses.md", import.meta.url), "utf8");
   const words = [...document.matchAll(/^\| `([a-z-]+)` \|/gm)].map((found) => found[1]);
   assert.deepEqual([...it.WORDS].sort(), words.sort(), "all words of the server, and no other");
   assert.equal(it.there({ instances: { wanted: 1, healthy: 0, checked: true } }), "0 of 1 instance healthy");
+  assert.equal(it.there({ instances: { wanted: 2, healthy: 3, checked: true } }), "3 instances healthy, 2 desired");
 });
 
 test("a filter's words of one kind are alternatives, its kinds are conditions", () => {
@@ -58,8 +59,8 @@ test("definitions differ field by field", () => {
 
 test("a text that is not JSON says where and why", () => {
   for (const [text, at, why] of [
-    ["", 0, /a value is expected, but the text ends/], ['{"a":1,}', 7, /another field/], ['{"a" 1}', 5, /a colon/], ["[1 2]", 3, /a comma or \]/],
-    ['{"a":1}x', 7, /nothing more/], ['{"a":1,"a":2}', 7, /twice/], ['{"a": tru}', 6, /a value/], ["{a:1}", 1, /in quotes/],
+    ["", 0, /expected a value, found the end of the input/], ['{"a":1,}', 7, /another field/], ['{"a" 1}', 5, /a colon/], ["[1 2]", 3, /a comma or \]/],
+    ['{"a":1}x', 7, /unexpected text/], ['{"a":1,"a":2}', 7, /duplicate field/], ['{"a": tru}', 6, /a value/], ["{a:1}", 1, /a quoted string/],
   ]) {
     const found = it.read(text);
     assert.equal(found.ok, false, text);
@@ -153,11 +154,11 @@ test("a job's page says how it ran, and when it will", () => {
   const at = (s) => new Date(Date.now() + s * 1000).toISOString();
   const ended = (result, message) => ({ number: 7, failures: 0, startedAt: at(-11_000), endedAt: at(-10_805), result, message });
   for (const [given, says] of [
-    [{ runs: [] }, /^It has not run yet\. It runs again when it is deployed anew, or by hand\.$/],
-    [{ schedule: "@daily", nextRunAt: at(7205), runs: [ended("succeeded", "exit code 0")] }, /^It ran last 3 h ago, and succeeded\. Next run at .*, in 2 h\.$/],
-    [{ schedule: "@daily", runs: [ended("failed", "exit code 3")] }, /^It ran last 3 h ago, and failed: exit code 3\.$/],
-    [{ schedule: "@daily", runs: [ended("stopped", "somebody killed it")] }, /, and was stopped: somebody killed it\.$/],
-    [{ schedule: "@daily", run: { number: 8, failures: 1, startedAt: at(-245) }, runs: [ended("succeeded")] }, /^Run 8 is under way for 4 min\. Of its tries 1 failed\.$/],
+    [{ runs: [] }, /^No runs yet\. The job runs when you deploy it or start it manually\.$/],
+    [{ schedule: "@daily", nextRunAt: at(7205), runs: [ended("succeeded", "exit code 0")] }, /^The last run succeeded 3 h ago\. Next run at .*, in 2 h\.$/],
+    [{ schedule: "@daily", runs: [ended("failed", "exit code 3")] }, /^The last run failed 3 h ago: exit code 3\.$/],
+    [{ schedule: "@daily", runs: [ended("stopped", "somebody killed it")] }, /^The last run was stopped 3 h ago: somebody killed it\.$/],
+    [{ schedule: "@daily", run: { number: 8, failures: 1, startedAt: at(-245) }, runs: [ended("succeeded")] }, /^Run 8 has been in progress for 4 min\. 1 attempt failed\.$/],
   ]) assert.match(it.ran(given), says);
 });
 
@@ -180,13 +181,13 @@ test("measurements become lines with gaps, and what is not counted none", () => 
     instances: [{ instance: "web.00e1de40-e1de-8000-8000-000010000001", node: "n1", values: [at(45, { cpus: 0.25 })] }],
   };
   const [cores, memory, ...others] = it.charts(stats, false);
-  assert.deepEqual([cores.title, cores.times.length, cores.lines[0].values], ["Cores", 4, [0.5, null, null, 1]]);
+  assert.deepEqual([cores.title, cores.times.length, cores.lines[0].values], ["CPU cores", 4, [0.5, null, null, 1]]);
   assert.deepEqual(memory.lines.map((line) => [line.name, line.isBound, line.values[0]]), [["used", false, 32 << 20], ["limit", true, 64 << 20]]);
   assert.deepEqual(others, []);
   assert.deepEqual(it.charts(stats, true).map((one) => one.lines.map((line) => [line.name, line.values])), [[["…10000001 on n1", [null, null, null, 0.25]]]]);
   assert.deepEqual(it.failures(stats).map((mark) => mark.what), ["out of memory"]);
-  assert.equal(it.gist(stats), "2 instances use 1 of the 2 cores that are asked for and 64 MiB of memory.");
-  assert.equal(it.gist({ ...stats, total: [] }), "Nothing was measured in this time.");
+  assert.equal(it.gist(stats), "2 instances use 1 of 2 reserved cores and 64 MiB of memory.");
+  assert.equal(it.gist({ ...stats, total: [] }), "No measurements in this period.");
   assert.deepEqual(it.charts({ ...stats, total: [] }, false), []);
 });
 
@@ -226,8 +227,8 @@ test("what a comparison has shown has the numbers of the command line", () => {
     assert.equal(known && it.interval(known), expected);
   }
   const metrics = [{ name: "cpu", ratio: 1.5, verdict: "fail" }, { name: "memory", ratio: 1.06, verdict: "warn" }];
-  assert.equal(it.result({ verdict: "fail", metrics }), "worse than the build before: cpu +50.0 %");
-  assert.equal(it.result({ verdict: "pass", metrics: [] }), "no worse than the build before");
+  assert.equal(it.result({ verdict: "fail", metrics }), "worse than the baseline: cpu +50.0 %");
+  assert.equal(it.result({ verdict: "pass", metrics: [] }), "no worse than the baseline");
 });
 
 test("a change is drawn between its limits, and what is beyond ends at the edge", () => {
@@ -346,7 +347,9 @@ test("a failed deployment blames the apps that its reason names", () => {
   const changes = ["/a", "/a/job", "/b"].map((app) => ({ app, settled: false }));
   const blamed = (reason) => it.failedApps({ status: "failed", changes, waiting: [reason] });
   assert.deepEqual(blamed("run 1 of job /a/job failed: cannot open /b"), ["/a/job"]);
+  // Deployments that an earlier version stored have this wording.
   assert.deepEqual(blamed("no progress for 60 s; /a: 1 to launch; /a/job, /b wait for those that they depend on"), ["/a"]);
+  assert.deepEqual(blamed("no progress for 60 s; /a: 1 to launch; waiting for their dependencies: /a/job, /b"), ["/a"]);
 });
 
 test("a deployment that a rollback superseded is shown as rolled back", () => {
@@ -365,4 +368,14 @@ test("the retention time is exact, and scaling explains which instances start em
   assert.match(it.scalingNote(1, 0, "/seed"), /starts from the snapshot \/seed\./);
   assert.doesNotMatch(it.scalingNote(1, 2), /empty/);
   assert.match(it.scalingNote(-1, 0), /are kept/);
+});
+
+test("API errors that are written for programs are reworded", () => {
+  assert.equal(it.fieldError("/mem", "error.expected.jsnumber"), "must be a number");
+  assert.match(it.fieldError("/id", "must fully match regular expression '^a$'"), /lowercase letters/);
+  assert.equal(it.fieldError("/cpus", "must be positive"), "must be positive");
+  assert.equal(it.summarize({ status: 422, message: "Object is not valid" }), "Some fields are invalid.");
+  const time = "2026-11-28T06:05:34.156Z";
+  const [text, command] = it.summarize({ status: 409, message: `pinned to ${time}: \`--to ${time}\`` }).split("`");
+  assert.deepEqual([text.includes(time), command], [false, `--to ${time}`]);
 });

@@ -23,7 +23,7 @@ export async function ask<T>(method: string, path: string, body?: unknown): Prom
     text = await response.text();
   } catch (error) {
     const late = error instanceof DOMException && error.name === "TimeoutError";
-    throw new ApiError(0, late ? `The server did not answer within ${PATIENCE / 1000} s.` : "The server does not answer.");
+    throw new ApiError(0, late ? `The server did not respond within ${PATIENCE / 1000} s.` : "Cannot reach the server.");
   }
   heardAt.value = Date.now();
   if (response.ok) return (text === "" ? undefined : JSON.parse(text)) as T;

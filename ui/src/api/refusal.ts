@@ -1,5 +1,6 @@
 // What an answer that says no says.
 import type { ErrorBody, ErrorDetail, LockingDeployment, Problem } from "./types.ts";
+import { fieldError } from "../lib/errors.ts";
 
 /** What an answer that says no may have: `/v2` and `/v3` have forms of their own. */
 type Said = Partial<ErrorBody> & Partial<Problem>;
@@ -21,7 +22,8 @@ export class ApiError extends Error {
     super(message);
     this.status = status;
     const violations = body?.violations?.map((it) => ({ path: it.path, errors: [it.message] }));
-    this.details = violations ?? (Array.isArray(body?.details) ? body.details : []);
+    const details = violations ?? (Array.isArray(body?.details) ? body.details : []);
+    this.details = details.map((it) => ({ ...it, errors: [...new Set(it.errors.map((error) => fieldError(it.path, error)))] }));
     this.deployments = body?.deployments ?? [];
     this.code = body?.code;
     this.hint = body?.hint;
@@ -42,6 +44,6 @@ export function refusal(status: number, text: string): ApiError {
     // Not of the API: something between.
   }
   const detail = typeof told.details === "string" ? `: ${told.details}` : "";
-  const message = told.message || (told.violations ? told.title : told.detail) || `The server answered ${status}`;
+  const message = told.message || (told.violations ? told.title : told.detail) || `The server responded with status ${status}`;
   return new ApiError(status, `${message}${detail}`, told);
 }

@@ -7,7 +7,7 @@ export const word = (it: string): string => (/^[\w@%+=:,./-]+$/.test(it) ? it : 
 const line = (...parts: (string | false)[]): string => `ekiden ${parts.filter(Boolean).join(" ")}`;
 const forced = (force: boolean): string | false => force && "--force";
 
-const closing = (reason: string, lasts: string): (string | false)[] => [reason !== "" && `--reason ${word(reason)}`, lasts !== "" && `--for ${word(lasts)}`];
+const closing = (reason: string, lasts: string): (string | false)[] => [reason !== "" && `--reason ${word(reason)}`, lasts !== "" && `--ttl ${word(lasts)}`];
 
 /** An environment as the verbs of `preview` name it: by its number or name, and the group in which it is. */
 const called = (path: string): [string, string | false] => {
@@ -36,8 +36,8 @@ export const cli = {
   job: (id: string) => line("job show", word(id)),
   rollback: (id: string, to: string, pins: boolean, reason = "", force = false) =>
     line("rollback", word(id), "--to", word(to), !pins && "--no-pin", pins && reason !== "" && `--reason ${word(reason)}`, forced(force)),
-  lock: (path: string, reason: string, lasts: string) => line("lock", word(path || "PATH"), `--reason ${word(reason || "WHY")}`, `--for ${lasts}`),
-  unlock: (path: string, why?: string) => line("unlock", word(path), why !== undefined && `--break ${word(why || "WHY")}`),
+  lock: (path: string, reason: string, lasts: string) => line("lock", word(path || "PATH"), `--reason ${word(reason || "REASON")}`, `--ttl ${lasts}`),
+  unlock: (path: string, why?: string) => line("unlock", word(path), why !== undefined && `--break ${word(why || "REASON")}`),
   pin: (id: string, reason: string) => line("pin", word(id), reason !== "" && `--reason ${word(reason)}`),
   unpin: (id: string) => line("unpin", word(id)),
   locks: () => line("locks"),
@@ -45,7 +45,7 @@ export const cli = {
   environment: (path: string) => line("env show", word(path)),
   end: (path: string) => line("env remove", word(path)),
   extend: (path: string, ttl: string) => line("preview extend", ...called(path), `--ttl ${word(ttl)}`),
-  rest: (path: string, sleeps: boolean, force = false) => line(`preview ${sleeps ? "sleep" : "wake"}`, ...called(path), forced(force)),
+  rest: (path: string, sleeps: boolean, force = false) => line(`preview ${sleeps ? "suspend" : "resume"}`, ...called(path), forced(force)),
   swap: (path: string, wish: EnvironmentRequest, force = false) => line("preview swap", ...called(path), ...images(wish), releaseFlag(wish), forced(force)),
   preview: (path: string, wish: EnvironmentRequest, force = false) => {
     const [[name, group], { base, full, ttl, link }] = [called(path), wish];
@@ -69,18 +69,18 @@ export const cli = {
   deployments: () => line("deployment list --all"),
   deployment: (id: string) => line("deployment show", id),
   pause: (id: string) => line("deployment pause", id),
-  goOn: (id: string) => line("deployment continue", id),
+  goOn: (id: string) => line("deployment resume", id),
   undo: (id: string) => line("deployment rollback", id),
-  abandon: (id: string) => line("deployment stop", id),
+  abandon: (id: string) => line("deployment cancel", id),
   releases: (project = "") => line("release list", project !== "" && word(project)),
   release: (id: string) => line("release show", word(id)),
   newRelease: () => line("release create --image APP=IMAGE"),
   promote: (id: string, to: string) => line("promote", word(id), `--to ${word(to || "ENV")}`),
-  flow: (to = "", days = "") => line("flow", to !== "" && `--to ${word(to)}`, days !== "" && `--days ${word(days)}`),
+  flow: (to = "", days = "") => line("release stats", to !== "" && `--to ${word(to)}`, days !== "" && `--days ${word(days)}`),
   compare: (app: string) => line("perf run", `--app ${word(app)}`, "--child IMAGE"),
   explain: (id: string) => line("explain", word(id)),
   queue: (id?: string) => line("queue", id !== undefined && word(id)),
-  reset: (id: string) => line("delay reset", word(id)),
+  reset: (id: string) => line("app reset-backoff", word(id)),
   nodes: () => line("node list"),
   breaker: () => line("breaker show"),
   drain: (name: string, reason: string, lasts: string) => line("node drain", word(name), ...closing(reason, lasts)),

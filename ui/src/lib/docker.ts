@@ -18,9 +18,9 @@ export function convert(text: string): Converted {
   if (args.some((it) => /\$[\w({]/.test(it))) notes.push("Shell variables and $(…) are not expanded: they are kept as text.");
   if (args[0] === "sudo") args.shift();
   const [program] = args.splice(0, 1);
-  if (program !== "docker" && program !== "podman") throw new Error("It begins with “docker run”.");
+  if (program !== "docker" && program !== "podman") throw new Error("Paste an app's JSON or a “docker run” command. To deploy a YAML app file, run “ekiden deploy”.");
   if (args[0] === "container") args.shift();
-  if (args.shift() !== "run") throw new Error("Only “docker run” can be read.");
+  if (args.shift() !== "run") throw new Error("Only “docker run” commands can be imported.");
 
   const env: Record<string, Json> = {};
   const labels: Record<string, Json> = {};
@@ -50,7 +50,7 @@ export function convert(text: string): Converted {
         break;
       case "-e": case "--env": {
         const [key, it] = pair(given);
-        if (!given.includes("=")) notes.push(`${key} is taken from the shell there: give it a value here.`);
+        if (!given.includes("=")) notes.push(`${key} has no value because Docker reads it from your shell. Enter its value here.`);
         env[key] = it;
         break;
       }
@@ -58,8 +58,8 @@ export function convert(text: string): Converted {
       case "-p": case "--publish": mappings.push(mapping(given, mappings.length, notes)); break;
       case "-v": case "--volume": {
         const [host = "", inside = "", mode = "rw"] = given.split(":");
-        if (!inside) notes.push(`${given}: an anonymous volume is not kept; it is left out.`);
-        else if (!host.startsWith("/")) notes.push(`${given}: a named volume is a persistent or an external volume here; it is left out.`);
+        if (!inside) notes.push(`${given} was skipped: anonymous volumes are not supported.`);
+        else if (!host.startsWith("/")) notes.push(`${given} was skipped: use a persistent or external volume instead of a named volume.`);
         else volumes.push({ hostPath: host, containerPath: inside, mode: mode.includes("ro") ? "RO" : "RW" });
         break;
       }
@@ -76,24 +76,24 @@ export function convert(text: string): Converted {
         break;
       case "-d": case "--detach": case "-i": case "--interactive": break;
       case "--rm": case "--restart":
-        notes.push(`${name} is left out: what ends is replaced, and removed.`);
+        notes.push(`${name} was skipped: Ekiden replaces and removes exited containers.`);
         break;
       default:
         if (FLAGS.has(name)) {
-          notes.push(`${name} is left out.`);
+          notes.push(`${name} was skipped.`);
         } else {
           parameters.push({ key: name.replace(/^-+/, ""), value: given });
-          notes.push(`${name} becomes a parameter for Docker, which the node's operator must allow.`);
+          notes.push(`${name} is passed as a Docker parameter, which the node's operator must allow.`);
         }
     }
   }
   const image = args.shift();
-  if (!image) throw new Error("The line names no image.");
+  if (!image) throw new Error("The command has no image.");
   docker.image = image;
   if (parameters.length > 0) docker.parameters = parameters;
   if (app.id === "") app.id = `/${(image.split("/").at(-1) ?? "app").replace(/[:@].*$/, "").toLowerCase().replace(/[^a-z0-9.-]+/g, "-")}`;
   const onHost = (network as { mode: string }).mode === "host";
-  if (onHost && mappings.length > 0) notes.push("On the host network ports are not mapped: -p is left out.");
+  if (onHost && mappings.length > 0) notes.push("-p was skipped: ports are not mapped on the host network.");
   app.container = {
     type: "DOCKER",
     docker,
@@ -112,8 +112,8 @@ function mapping(given: string, n: number, notes: string[]): Json {
   const parts = ports.split(":");
   const inside = Number(parts.at(-1));
   const host = parts.length > 1 ? Number(parts.at(-2)) : 0;
-  if (!Number.isInteger(inside)) throw new Error(`-p ${given}: ranges of ports are not read.`);
-  if (host > 0) notes.push(`-p ${given}: any free host port is taken, so that several instances fit on a node; Consul says which.`);
+  if (!Number.isInteger(inside)) throw new Error(`-p ${given}: port ranges are not supported.`);
+  if (host > 0) notes.push(`-p ${given}: the host port is assigned dynamically so that several instances can share a node. Find it in Consul or on the app's page.`);
   return { containerPort: inside, hostPort: 0, protocol, name: n === 0 ? "http" : `port-${inside}` };
 }
 

@@ -6,13 +6,13 @@ export const TARGET = 3 * 60 * 60;
 
 /** The stages in their order: what went on in each. */
 export const STAGES: Record<string, string> = {
-  build: "from the commit to the release",
-  tests: "until it was promoted",
-  lock: "behind what others held",
-  place: "until nodes were found",
-  start: "images and containers",
-  health: "until instances were healthy",
-  rest: "one instance after the other",
+  build: "from commit to release",
+  tests: "from release to promotion",
+  lock: "waiting for locks",
+  place: "waiting for placement",
+  start: "pulling images and starting containers",
+  health: "waiting for health checks",
+  rest: "replacing the remaining instances",
 };
 
 /** The stages that took time, each with its part of the whole, from 0 to 1. */

@@ -16,13 +16,13 @@ export function read(text: string): Read {
   const literal = (pattern: RegExp, what: string): string => {
     pattern.lastIndex = at;
     const found = pattern.exec(text)?.[0];
-    if (found === undefined) return fail(`${what} is expected${text[at] === undefined ? ", but the text ends" : `, not “${text[at]}”`}`);
+    if (found === undefined) return fail(`expected ${what}${text[at] === undefined ? ", found the end of the input" : `, found “${text[at]}”`}`);
     at += found.length;
     return found;
   };
   const string = (): string => {
     const begin = at;
-    const raw = literal(/"(?:[^"\\\u0000-\u001f]|\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4}))*"/y, "a text in quotes that ends on its line");
+    const raw = literal(/"(?:[^"\\\u0000-\u001f]|\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4}))*"/y, "a quoted string on one line");
     return text.slice(begin, at) === raw ? (JSON.parse(raw) as string) : "";
   };
   const value = (path: string): unknown => {
@@ -38,7 +38,7 @@ export function read(text: string): Read {
         const name = string();
         if (Object.hasOwn(object, name)) {
           at = named;
-          fail(`“${name}” stands here twice`);
+          fail(`duplicate field “${name}”`);
         }
         blank();
         literal(/:/y, "a colon");
@@ -48,7 +48,7 @@ export function read(text: string): Read {
         if (text[at] === "}") break;
         literal(/,/y, "a comma or }");
         blank();
-        if (text[at] === "}") fail("another field is expected behind the comma");
+        if (text[at] === "}") fail("expected another field after the comma");
       }
       at++;
       read = object;
@@ -62,7 +62,7 @@ export function read(text: string): Read {
         if (text[at] === "]") break;
         literal(/,/y, "a comma or ]");
         blank();
-        if (text[at] === "]") fail("another value is expected behind the comma");
+        if (text[at] === "]") fail("expected another value after the comma");
       }
       at++;
       read = list;
@@ -77,7 +77,7 @@ export function read(text: string): Read {
   try {
     const found = value("");
     blank();
-    if (at < text.length) fail("nothing more is expected");
+    if (at < text.length) fail("unexpected text after the JSON value");
     return { ok: true, value: found, places };
   } catch (error) {
     if (error instanceof Error) throw error;

@@ -51,8 +51,8 @@ export function result({ verdict, metrics }: PerfReport): string {
     const known = changeOf(it);
     return known ? `${it.name} ${change(known.ratio)}` : it.name;
   });
-  const words: Record<string, string> = { warn: "somewhat worse than the build before", fail: "worse than the build before", inconclusive: "perhaps worse than the build before" };
-  return words[verdict] ? `${words[verdict]}: ${them.join(", ")}` : "no worse than the build before";
+  const words: Record<string, string> = { warn: "slightly worse than the baseline", fail: "worse than the baseline", inconclusive: "possibly worse than the baseline" };
+  return words[verdict] ? `${words[verdict]}: ${them.join(", ")}` : "no worse than the baseline";
 }
 
 /** From where a metric is worse, and from where it fails, as its newest report has it. */

@@ -1,16 +1,15 @@
 // What a change would do, in sentences.
 import type { PlannedApp } from "../api/types.ts";
+import { count } from "./format.ts";
 
-/** `4 are launched, 2 at once: vm-1 ×2, vm-2 ×2. 4 end.` */
+/** `Starts 4 instances, 2 at a time: vm-1 ×2, vm-2 ×2. Stops 4 instances.` */
 export function instances(it: PlannedApp): string {
   const nodes = Object.entries(it.nodes).map(([node, n]) => `${node} ×${n}`).join(", ");
-  const atOnce = it.atOnce < it.launches ? `, ${it.atOnce} at once` : "";
+  const atOnce = it.atOnce < it.launches ? `, ${it.atOnce} at a time` : "";
   const parts = [
-    it.launches > 0 && `${count(it.launches, "is", "are")} launched${atOnce}: ${nodes}.`,
-    it.ends > 0 && `${count(it.ends, "ends", "end")}.`,
-    it.stays > 0 && `${count(it.stays, "stays", "stay")}.`,
+    it.launches > 0 && `Starts ${count(it.launches, "instance")}${atOnce}: ${nodes}.`,
+    it.ends > 0 && `Stops ${count(it.ends, "instance")}.`,
+    it.stays > 0 && `Keeps ${count(it.stays, "instance")}.`,
   ].filter(Boolean);
-  return parts.length > 0 ? `Of its instances: ${parts.join(" ")}` : "No instance is launched or ended.";
+  return parts.length > 0 ? parts.join(" ") : "No instances start or stop.";
 }
-
-const count = (n: number, one: string, more: string): string => `${n} ${n === 1 ? one : more}`;

@@ -43,7 +43,7 @@ interface Kind {
 const sum = (a: number | undefined, b: number | undefined): number | undefined => (a === undefined ? b : a + (b ?? 0));
 
 const KINDS: Kind[] = [
-  { title: "Cores", total: [["used", (it) => it.cpus], ["asked for", (it) => it.cpusAsked, true]], each: (it) => it.cpus, print: figure },
+  { title: "CPU cores", total: [["used", (it) => it.cpus], ["reserved", (it) => it.cpusAsked, true]], each: (it) => it.cpus, print: figure },
   { title: "Memory", total: [["used", (it) => it.memoryBytes], ["limit", (it) => it.memoryLimitBytes, true]], each: (it) => it.memoryBytes, print: bytes },
   {
     title: "Network",
@@ -51,7 +51,7 @@ const KINDS: Kind[] = [
     each: (it) => sum(it.receivedBytesPerSecond, it.sentBytesPerSecond),
     print: (it) => `${bytes(it)}/s`,
   },
-  { title: "Waiting for a core", total: [["the longest", (it) => it.waiting]], each: (it) => it.waiting, print: (it) => `${figure(it * 100)} %` },
+  { title: "CPU wait", total: [["max", (it) => it.waiting]], each: (it) => it.waiting, print: (it) => `${figure(it * 100)} %` },
 ];
 
 const seconds = (time: string): number => Date.parse(time) / 1000;
@@ -94,9 +94,9 @@ export function failures(of: Usage): Mark[] {
 /** What is used now, in a sentence. */
 export function gist(of: Usage): string {
   const last = of.total.at(-1);
-  if (!last) return "Nothing was measured in this time.";
-  const cores = last.cpus == null ? "" : `${figure(last.cpus)} of the ${figure(last.cpusAsked ?? 0)} cores that are asked for`;
+  if (!last) return "No measurements in this period.";
+  const cores = last.cpus == null ? "" : `${figure(last.cpus)} of ${figure(last.cpusAsked ?? 0)} reserved cores`;
   const memory = last.memoryBytes == null ? "" : `${bytes(last.memoryBytes)}${last.memoryLimitBytes ? ` of ${bytes(last.memoryLimitBytes)}` : ""} of memory`;
-  const who = last.instances === 1 ? "One instance uses" : `${last.instances ?? 0} instances use`;
-  return `${who} ${[cores, memory].filter(Boolean).join(" and ") || "what nobody can say"}.`;
+  const who = last.instances === 1 ? "1 instance uses" : `${last.instances ?? 0} instances use`;
+  return `${who} ${[cores, memory].filter(Boolean).join(" and ") || "an unknown amount of resources"}.`;
 }

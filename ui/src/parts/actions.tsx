@@ -10,6 +10,7 @@ import type { AppSingle, AppSummary, DeploymentResult, Job, Suggestion, Task } f
 import { destroyVolume, readVolumes, useVolumes, volumesOf } from "../api/volumes.ts";
 import { cli } from "../lib/cli.ts";
 import { discardDraft } from "../lib/drafts.ts";
+import { summarize } from "../lib/errors.ts";
 import { clock, count, short } from "../lib/format.ts";
 import { go, href } from "../shell/router.ts";
 import { ScalingNote, VolumeFate, hasPersistentVolume } from "./data-loss.tsx";
@@ -101,11 +102,17 @@ export function Ask({ title, verb, dismiss = "Cancel", danger, line, run, ready 
   );
 }
 
+/** Shows a server message with its `commands` as code. */
+const Message = ({ text }: { text: string }) => <>{text.split(/`([^`]+)`/).map((part, at) => (at % 2 ? <code key={at}>{part}</code> : part))}</>;
+
 /** Why something was not done. */
 export function Failure({ error }: { error: ApiError }) {
+  const held = error.deployments.length > 0;
+  // These hints are for API clients. The UI shows the invalid fields, a login form or a button instead.
+  const hint = held || error.hint?.includes("`violations`") || error.status === 401 ? undefined : error.hint;
   return (
     <div class="failure" role="alert">
-      <p><strong>{error.message}</strong>{error.isUnclear && " Look whether the change was made before you repeat it."}</p>
+      <p><strong>{held ? "Another deployment is in progress." : <Message text={summarize(error)} />}</strong>{error.isUnclear && " The change may have been applied. Check before you retry."}</p>
       {error.details.length > 0 && (
         <ul>
           {error.details.map((it) => <li key={it.path}><code>{it.path}</code> {it.errors.join("; ")}</li>)}
@@ -113,12 +120,12 @@ export function Failure({ error }: { error: ApiError }) {
       )}
       {error.deployments.map((it) => (
         <p key={it.id}>
-          Deployment <a href={href(`/deployment/${it.id}`)} onClick={close}>{short(it.id)}</a> holds it
-          {it.waiting && it.waiting.length > 0 ? `: ${it.waiting.join("; ")}` : ""}. Taking over ends it where it stands.
+          Deployment <a href={href(`/deployment/${it.id}`)} onClick={close}>{short(it.id)}</a> is in progress
+          {it.waiting && it.waiting.length > 0 ? `: ${it.waiting.join("; ")}` : ""}. Taking over cancels it without undoing its changes.
         </p>
       ))}
-      {error.hint && <p>{error.hint}</p>}
-      {error.code && <p><a href={`/v3/errors/${error.code}`} target="_blank" rel="noreferrer">What {error.code} means</a></p>}
+      {hint && <p><Message text={hint} /></p>}
+      {error.code && <p><a href={`/v3/errors/${error.code}`} target="_blank" rel="noreferrer">More about {error.code}</a></p>}
     </div>
   );
 }
@@ -149,7 +156,7 @@ function Hit({ tasks, verb }: { tasks: Task[]; verb: string }) {
 export const scale = (it: App): void => open(() => <Scale app={it} />);
 
 function Scale({ app }: { app: App }) {
-  const [text, setText] = useState(String(app.instances));
+  const [text, setText] = useState(String(app.instances || 1));
   const to = /^\d+$/.test(text) ? Number(text) : NaN;
   const tasks = app.tasks ?? [];
   const fewer = app.instances - to;
@@ -162,12 +169,12 @@ function Scale({ app }: { app: App }) {
       line={(force) => cli.scale(app.id, Number.isNaN(to) ? "N" : to, force)}
       run={(force) => change("PUT", withForce(appPath(app.id), force), app.id, { instances: to })}
     >
-      <p>It shall have {count(app.instances, "instance")} now, and {tasks.length} {tasks.length === 1 ? "is" : "are"} there.</p>
+      <p>Desired {app.instances}, running {tasks.filter((it) => it.state === "TASK_RUNNING").length}.</p>
       <p>
         <label>Instances <TextInput name="instances" inputMode="numeric" autofocus value={text} size={6} onValue={setText} /></label>
       </p>
       <p aria-live="polite" class="muted">
-        {Number.isNaN(to) ? "A whole number, 0 or more." : fewer > 0 ? `${count(fewer, "instance")} will be ended.` : fewer < 0 ? `${count(-fewer, "instance")} will be started.` : "As it is."}
+        {Number.isNaN(to) ? "Enter a whole number, 0 or more." : fewer > 0 ? `${count(fewer, "instance")} will be stopped.` : fewer < 0 ? `${count(-fewer, "instance")} will be started.` : "No change."}
       </p>
       {hasPersistentVolume(app) && <ScalingNote app={app} added={-fewer} />}
     </Ask>
@@ -181,8 +188,8 @@ export const restart = (it: App): void => open(() => (
     line={(force) => cli.restart(it.id, force)}
     run={(force) => change("POST", withForce(`${appPath(it.id)}/restart`, force), it.id)}
   >
-    <Hit tasks={it.tasks ?? []} verb="replaced by new ones of the same version" />
-    <p class="muted">At least {Math.ceil(it.instances * it.upgradeStrategy.minimumHealthCapacity)} of {it.instances} stay healthy meanwhile.</p>
+    <Hit tasks={it.tasks ?? []} verb="restarted with the same version" />
+    <p class="muted">At least {Math.ceil(it.instances * it.upgradeStrategy.minimumHealthCapacity)} of {it.instances} will stay healthy during the restart.</p>
   </Ask>
 ));
 
@@ -195,14 +202,14 @@ export const run = (it: App, { run: other }: Job): void => open(() => (
     line={(force) => cli.run(it.id, force || !!other)}
     run={(force) => change("POST", withForce(`${appPath(it.id)}/restart`, force || !!other), it.id)}
   >
-    {other ? <p>Run {other.number} is under way since {clock(other.startedAt)}: it is ended, and another one begins.</p> : <p>It runs once, to its end.</p>}
+    {other ? <p>Run {other.number} has been in progress since {clock(other.startedAt)}. This stops it and starts a new run.</p> : <p>This runs the job once.</p>}
   </Ask>
 ));
 
 /** Has a job run again that was suspended. */
 export const resume = (it: App, { schedule }: Job): void => open(() => (
   <Ask title={`Resume ${it.id}`} verb="Resume" line={(force) => cli.start(it.id, 1, force)} run={(force) => change("PUT", withForce(appPath(it.id), force), it.id, { instances: 1 })}>
-    <p>{schedule ? "It runs again when its schedule says so." : "It runs at once, and then each time that it is deployed."}</p>
+    <p>{schedule ? "The job next runs at its scheduled time." : "The job runs immediately, and then on each deployment."}</p>
   </Ask>
 ));
 
@@ -214,8 +221,8 @@ export const suspend = (it: App): void => open(() => (
     line={(force) => cli.stop(it.id, force)}
     run={(force) => change("PUT", withForce(appPath(it.id), force), it.id, { instances: 0 })}
   >
-    <Hit tasks={it.tasks ?? []} verb="ended" />
-    <p class="muted">Its definition and its versions stay, and it can be had again.{hasPersistentVolume(it) && " Its volumes and their data are kept."}</p>
+    <Hit tasks={it.tasks ?? []} verb="stopped" />
+    <p class="muted">The definition and its versions are kept, so you can resume it later.{hasPersistentVolume(it) && " Its volumes and their data are kept."}</p>
   </Ask>
 ));
 
@@ -236,7 +243,7 @@ function Kill({ app, tasks }: { app: App; tasks: Task[] }) {
       <p>
         <label><input type="checkbox" checked={fewer} onChange={(event) => setFewer(event.currentTarget.checked)} /> and scale down: {app.instances} → {Math.max(0, app.instances - tasks.length)} instances</label>
       </p>
-      <p class="muted">{fewer ? "They are not replaced." : "Others take their places."}</p>
+      <p class="muted">{fewer ? "Killed instances are not replaced." : "Killed instances are replaced."}</p>
     </Ask>
   );
 }
@@ -272,7 +279,7 @@ function Remove({ app }: { app: App }) {
         return deleted.current.deployment;
       }}
     >
-      <Hit tasks={app.tasks ?? []} verb="ended" />
+      <Hit tasks={app.tasks ?? []} verb="stopped" />
       <p>This deletes the app <strong>{app.id}</strong> and its stored versions.</p>
       {isWaiting && <p class={error ? "wrong" : "muted"} aria-busy={!error}>{error ? `Cannot list the app's volumes: ${error.message}` : "Looking for volumes…"}</p>}
       {value && <VolumeFate volumes={volumes} keptSeconds={destroysData ? 0 : value.retentionSeconds} />}
@@ -287,7 +294,7 @@ function Remove({ app }: { app: App }) {
 /** What destroys wants the name typed of what it destroys. */
 export const Typed = ({ name, typed, onTyped }: { name: string; typed: string; onTyped: (it: string) => void }) => (
   <p>
-    <label>To go on, type <code>{name}</code> <TextInput name="confirm" autofocus autocomplete="off" spellcheck={false} value={typed} onValue={onTyped} /></label>
+    <label>To confirm, type <code>{name}</code> <TextInput name="confirm" autofocus autocomplete="off" spellcheck={false} value={typed} onValue={onTyped} /></label>
   </p>
 );
 
@@ -299,7 +306,7 @@ export const adjust = (id: string, it: Suggestion): void => open(() => (
     line={() => it.command ?? ""}
     run={(force) => change("PATCH", withForce(appPath(id), force), id, it.set)}
   >
-    <p>It gets {it.what}. With that all that it misses has a place: it was tried on a copy of the cluster.</p>
+    <p>Suggested change: {it.what}. In a dry run with this change, all missing instances were placed.</p>
   </Ask>
 ));
 
@@ -309,8 +316,8 @@ export const pause = (it: Deployment): void => open(() => {
   const paused = it.paused !== undefined;
   return (
     <Ask
-      title={`${paused ? "Continue" : "Pause"} deployment ${short(it.id)}`}
-      verb={paused ? "Continue" : "Pause"}
+      title={`${paused ? "Resume" : "Pause"} deployment ${short(it.id)}`}
+      verb={paused ? "Resume" : "Pause"}
       line={() => (paused ? cli.goOn(it.id) : cli.pause(it.id))}
       run={async () => {
         await ask("POST", `${path}/${paused ? "continue" : "pause"}`);
@@ -320,8 +327,8 @@ export const pause = (it: Deployment): void => open(() => {
     >
       <p>
         {paused
-          ? "It goes on where it was, and has as much time left as it had then."
-          : "Nothing is launched or ended for its change until somebody lets it go on. What runs stays, and what ends by itself is replaced by what was there before."}
+          ? "The deployment continues from where it was paused, with the time that it had left."
+          : "The deployment starts and stops no instances until you resume it. Running instances stay, and any that exit are replaced with the previous version."}
       </p>
     </Ask>
   );
@@ -331,10 +338,10 @@ export const pause = (it: Deployment): void => open(() => {
 export async function resetDelay(id: string): Promise<void> {
   try {
     await ask("DELETE", `/v2/queue${encodeId(id)}/delay`);
-    done(`Try ${id} again`, undefined, "its next launch is not delayed");
+    done(`Retry ${id}`, undefined, "backoff reset");
     touch(id);
   } catch (error) {
-    if (error instanceof ApiError) done(`Try ${id} again`, undefined, error.message);
+    if (error instanceof ApiError) done(`Retry ${id}`, undefined, error.message);
     else throw error;
   }
 }
@@ -351,7 +358,7 @@ export const removeOrphan = (orphan: { id: string; node: string; app: string; ru
       return undefined;
     }}
   >
-    <p>One container on {orphan.node}, once of {orphan.app}, is {orphan.running ? "ended and " : ""}removed.</p>
+    <p>This {orphan.running ? "stops and " : ""}removes a container of {orphan.app} on {orphan.node}.</p>
   </Ask>
 ));
 

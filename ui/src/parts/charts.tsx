@@ -28,29 +28,29 @@ export function Charts({ of, marks = [] }: { of: Record<string, string>; marks?:
   const seen = all.filter((it) => it.at >= since);
   return (
     <Card
-      title="What is used"
+      title="Resource usage"
       actions={
         <>
-          <span class="seg" role="group" aria-label="Time">
+          <span class="seg" role="group" aria-label="Time range">
             {RANGES.map((it) => <button key={it} type="button" class="small" aria-pressed={it === range} onClick={() => setParameters({ range: it })}>{it}</button>)}
           </span>
           <span class="seg" role="group" aria-label="Instances">
-            <button type="button" class="small" aria-pressed={!isEach} onClick={() => setParameters({ each: "" })}>Together</button>
-            <button type="button" class="small" aria-pressed={isEach} onClick={() => setParameters({ each: "on" })}>Each</button>
+            <button type="button" class="small" aria-pressed={!isEach} onClick={() => setParameters({ each: "" })}>Total</button>
+            <button type="button" class="small" aria-pressed={isEach} onClick={() => setParameters({ each: "on" })}>Per instance</button>
           </span>
         </>
       }
     >
-      {!value ? <p class="muted" aria-busy={!error}>{error ? error.message : "Reading…"}</p> : (
+      {!value ? <p class="muted" aria-busy={!error}>{error ? error.message : "Loading…"}</p> : (
         <>
           <p>{gist(value)}</p>
           {(value.notices ?? []).map((it) => <p key={it.node} class="notice">{it.message}</p>)}
-          {drawn.length === 0 ? <Empty>Agents measure every five seconds, and keep an hour.</Empty> : (
+          {drawn.length === 0 ? <Empty>Agents collect metrics every five seconds and keep them for an hour.</Empty> : (
             <div class="grid">{drawn.map((it) => <Drawn key={`${it.title} ${it.lines.map((line) => line.name)}`} chart={it} marks={seen} />)}</div>
           )}
           {seen.length > 0 && (
             <details>
-              <summary>{count(seen.length, "mark")} in the charts</summary>
+              <summary>{count(seen.length, "annotation")} in the charts</summary>
               <ul class="plain">{seen.map((it, n) => <li key={n}>{clock(it.at * 1000)} {it.what}</li>)}</ul>
             </details>
           )}

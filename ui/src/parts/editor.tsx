@@ -49,11 +49,11 @@ export function Editor({ edit, onEdit, errors, isNew }: { edit: Edit; onEdit: (e
   return (
     <div class="col">
       <div class="row">
-        <span class="seg" role="group" aria-label="How the definition is written">
+        <span class="seg" role="group" aria-label="Editor mode">
           <button type="button" aria-pressed={isForm} disabled={isInvalid && !isForm} onClick={() => onEdit({ ...edit, isForm: true })}>Form</button>
           <button type="button" aria-pressed={!isForm} disabled={isInvalid && isForm} onClick={() => onEdit({ ...edit, isForm: false })}>JSON</button>
         </span>
-        <span class="muted">{isInvalid ? "Fix the errors below to continue." : isForm ? "The common fields; JSON has them all." : "Marathon's format, every field."}</span>
+        <span class="muted">{isInvalid ? "Fix the errors below to continue." : isForm ? "Common fields only. Use JSON for the rest." : "All fields, in Marathon's format."}</span>
       </div>
       {isForm
         ? <Form form={form} original={applyForm(parse(edit.json)!, {})} serverErrors={errors} isNew={isNew} onType={(name, it) => onEdit({ ...edit, typed: { ...edit.typed, [name]: it } })} />

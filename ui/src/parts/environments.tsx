@@ -21,10 +21,10 @@ export const environmentHref = (path: string): string => href(`/environment${enc
 
 /** Until when it is there. */
 export const ends = (it: Environment): string =>
-  it.ending ? "ending" : it.until ? `${clock(it.until)}, in ${span(Date.parse(it.until) - now.value)}` : "somebody ends it";
+  it.ending ? "being deleted" : it.until ? `${clock(it.until)}, in ${span(Date.parse(it.until) - now.value)}` : "never";
 
-/** The same in a sentence that begins with "It is". */
-export const lasts = (it: Environment): string => (it.ending ? "ending" : `there until ${ends(it)}`);
+/** The same as a sentence, without the period. */
+export const lasts = (it: Environment): string => (it.ending ? "The environment is being deleted" : it.until ? `Expires ${ends(it)}` : "The environment does not expire");
 
 /** In which environment an app is, and in whose stead. */
 export function Inside({ id }: { id: string }) {
@@ -34,7 +34,7 @@ export function Inside({ id }: { id: string }) {
   const of = original(it, id);
   return (
     <p class="muted">
-      {of && summary(of) ? <>It stands in for <a href={appHref(of)}>{of}</a> in</> : "It is in"} the environment <a href={environmentHref(it.path)}>{it.path}</a>, which is {lasts(it)}.
+      {of && summary(of) ? <>Replaces <a href={appHref(of)}>{of}</a> in</> : "Part of"} environment <a href={environmentHref(it.path)}>{it.path}</a>. {lasts(it)}.
     </p>
   );
 }
@@ -67,15 +67,15 @@ function Copies({ base, of, onCopies }: { base: string; of: Copy[]; onCopies: (i
       <datalist id={list}>{base && ids.value.filter((id) => id.startsWith(inside)).map((id) => <option key={id} value={id.slice(inside.length)} />)}</datalist>
       {of.map((it, n) => (
         <div class="form" key={n}>
-          <label class="field-label">App of the base <TextInput name="app" list={list} autocomplete="off" spellcheck={false} placeholder="pay/api" value={it.app} onValue={(app) => {
+          <label class="field-label">Base app <TextInput name="app" list={list} autocomplete="off" spellcheck={false} placeholder="pay/api" value={it.app} onValue={(app) => {
             // Mostly only its tag is another one.
             set(n, { app, image: it.image === image(it.app) ? image(app) : it.image });
           }} /></label>
-          <label class="field-label">Its image here <TextInput name="image" autocomplete="off" spellcheck={false} value={it.image} onValue={(image) => set(n, { ...it, image })} /></label>
+          <label class="field-label">Image <TextInput name="image" autocomplete="off" spellcheck={false} value={it.image} onValue={(image) => set(n, { ...it, image })} /></label>
           {isRepeated(of, n) && <p class="wrong whole" role="alert">{it.app} is listed twice.</p>}
         </div>
       ))}
-      <button type="button" class="small" onClick={() => onCopies([...of, { app: "", image: "" }])}>Another app</button>
+      <button type="button" class="small" onClick={() => onCopies([...of, { app: "", image: "" }])}>Add app</button>
     </>
   );
 }
@@ -107,8 +107,8 @@ function Make() {
   const groups = new Set(ids.value.flatMap((id) => id.split("/").slice(1, -1).map((_, n, all) => `/${all.slice(0, n + 1).join("/")}`)));
   return (
     <Ask
-      title={name ? `Make ${path}` : "New preview"}
-      verb="Make it"
+      title={name ? `Create ${path}` : "New preview"}
+      verb="Create"
       ready={name !== "" && base !== "" && areWhole(copies) && (full || copies.some((it) => it.app))}
       line={(force) => cli.preview(path, wish, force)}
       run={async (force) => {
@@ -117,18 +117,18 @@ function Make() {
         return deployment;
       }}
     >
-      <p>Apps that a change is about run beside all others of a base: they call each other here, and the base's where there is none.</p>
+      <p>A preview runs the changed apps. They call each other within the preview, and use the base for all other apps.</p>
       <div class="form">
-        <label class="field-label">Pull request, or a name <TextInput name="name" autofocus autocomplete="off" spellcheck={false} placeholder="1423" value={name} onValue={setName} /></label>
+        <label class="field-label">Pull request or name <TextInput name="name" autofocus autocomplete="off" spellcheck={false} placeholder="1423" value={name} onValue={setName} /></label>
         <label class="field-label">Base <TextInput name="base" list={list} autocomplete="off" spellcheck={false} placeholder="/staging" value={base} onValue={setBase} /></label>
       </div>
       <datalist id={list}>{[...groups].map((it) => <option key={it} value={it} />)}</datalist>
       <Copies base={base} of={copies} onCopies={setCopies} />
-      <p><label><input type="checkbox" checked={full} onChange={(event) => setFull(event.currentTarget.checked)} /> Copy all others of the base as well</label></p>
+      <p><label><input type="checkbox" checked={full} onChange={(event) => setFull(event.currentTarget.checked)} /> Copy all other apps from the base</label></p>
       <ReleaseOptions choice={release} onChoice={setRelease} />
       <div class="form">
-        <label class="field-label">It ends after <TextInput name="ttl" value={ttl} onValue={setTtl} /></label>
-        <label class="field-label">Where to read more <TextInput name="link" inputMode="url" placeholder="https://…" value={link} onValue={setLink} /></label>
+        <label class="field-label">Expires after <TextInput name="ttl" value={ttl} onValue={setTtl} /></label>
+        <label class="field-label">Link <TextInput name="link" inputMode="url" placeholder="https://…" value={link} onValue={setLink} /></label>
       </div>
     </Ask>
   );
@@ -143,13 +143,13 @@ function Swap({ of: { path, base = "" }, first }: { of: Environment; first: Copy
   const wish: EnvironmentRequest = { apps: apps(copies), ...release };
   return (
     <Ask
-      title={first.app ? `Swap the image of ${path}/${first.app}` : `Add apps to ${path}`}
-      verb={first.app ? "Swap" : "Add"}
+      title={first.app ? `Change the image of ${path}/${first.app}` : `Add apps to ${path}`}
+      verb={first.app ? "Change image" : "Add"}
       ready={areWhole(copies) && copies.some((it) => it.app)}
       line={(force) => cli.swap(path, wish, force)}
       run={(force) => change("PUT", path, { ...wish, force })}
     >
-      <p>Each is copied anew from <code>{base}</code> as that is now, and gets this image.</p>
+      <p>Each app is copied again from its current definition in <code>{base}</code>, with the image that you enter.</p>
       <Copies base={base} of={copies} onCopies={setCopies} />
       <ReleaseOptions choice={release} onChoice={setRelease} />
     </Ask>
@@ -163,8 +163,8 @@ function Extend({ of: it }: { of: Environment }) {
   const [ttl, setTtl] = useState(LASTS);
   return (
     <Ask title={`Extend ${it.path}`} verb="Extend" ready={ttl !== ""} line={() => cli.extend(it.path, ttl)} run={() => change("PUT", it.path, { ttl })}>
-      <p>It is {lasts(it)}.</p>
-      <p><label>From now on for <TextInput name="ttl" size={8} autofocus value={ttl} onValue={setTtl} /></label></p>
+      <p>{lasts(it)}.</p>
+      <p><label>New lifetime, from now <TextInput name="ttl" size={8} autofocus value={ttl} onValue={setTtl} /></label></p>
     </Ask>
   );
 }
@@ -172,14 +172,14 @@ function Extend({ of: it }: { of: Environment }) {
 /** Has an environment run nothing for a while, or wakes it. */
 export const rest = ({ path, apps, asleep }: Environment): void => open(() => (
   <Ask
-    title={`${asleep ? "Wake" : "Put to sleep"} ${path}`}
-    verb={asleep ? "Wake it" : "Put it to sleep"}
+    title={`${asleep ? "Resume" : "Suspend"} ${path}`}
+    verb={asleep ? "Resume" : "Suspend"}
     line={(force) => cli.rest(path, !asleep, force)}
     run={(force) => change("PUT", path, { asleep: !asleep, force })}
   >
     {asleep
-      ? <p>Its apps come back, as many instances of each as before, with the data that they had.</p>
-      : <p>{count(apps.length, "app")} {apps.length === 1 ? "runs" : "run"} nothing until somebody wakes {apps.length === 1 ? "it" : "them"}. Data and names stay, and so does the day on which the environment ends.</p>}
+      ? <p>The apps start again with their previous instance counts and data.</p>
+      : <p>This stops all instances of {count(apps.length, "app")} until you resume the environment. Data, names and the expiry time do not change.</p>}
   </Ask>
 ));
 
@@ -190,8 +190,8 @@ function End({ of: it }: { of: Environment }) {
   const [typed, setTyped] = useState("");
   return (
     <Ask
-      title={`End ${it.path}`}
-      verb="End it"
+      title={`Delete ${it.path}`}
+      verb="Delete"
       danger
       ready={typed === it.path}
       line={() => cli.end(it.path)}
@@ -205,7 +205,7 @@ function End({ of: it }: { of: Environment }) {
         <p>{count(it.apps.length, "app")} {it.apps.length === 1 ? "is" : "are"} deleted:</p>
         <ul>{it.apps.map(({ id, addresses }) => <li key={id}>{id}, {count(addresses.length, "instance")}</li>)}</ul>
       </div>
-      <p>So are the data in their volumes, and the secrets, locks and run policies of <strong>{it.path}</strong>. This cannot be undone.</p>
+      <p>This also deletes their volume data and the secrets, locks and run policies of <strong>{it.path}</strong>. You cannot undo this.</p>
       <DestroyedVolumes filter={{ app: it.path }} />
       <Typed name={it.path} typed={typed} onTyped={setTyped} />
     </Ask>

@@ -12,13 +12,13 @@ export function Left({ of: it }: { of: Evidence }) {
   return (
     <>
       <dl class="kv">
-        {ended.length > 0 && <><dt>Ended</dt><dd>{ended.join(", ")}</dd></>}
+        {ended.length > 0 && <><dt>Exit</dt><dd>{ended.join(", ")}</dd></>}
         {it.error && <><dt>Docker</dt><dd>{it.error}</dd></>}
         {it.health && <><dt>Health check</dt><dd>{it.health.cause}{it.health.body && <>: <code>{it.health.body}</code></>}</dd></>}
-        {it.missing && <><dt>Lines</dt><dd>{it.missing}</dd></>}
+        {it.missing && <><dt>Logs</dt><dd>{it.missing}</dd></>}
       </dl>
       {it.lines.length > 0 && (
-        <div class="log last" tabIndex={0} role="group" aria-label="Its last lines">
+        <div class="log last" tabIndex={0} role="group" aria-label="Last log lines">
           {it.lines.map((line, n) => <div key={n}>{plain(line.text)}</div>)}
         </div>
       )}

@@ -60,8 +60,8 @@ export function Form({ form, original, onType, serverErrors, isNew }: Props) {
 
   return (
     <div class="form">
-      {field("id", "Id", isNew ? "A path, such as /pay/api." : "It cannot change.", <input {...bind("id")} {...verbatim} readOnly={!isNew} />)}
-      {field("image", "Image", "Such as registry.example/pay-api:1.2.", <input {...bind("image")} {...verbatim} />)}
+      {field("id", "ID", isNew ? "A path, such as /pay/api." : "The ID cannot be changed.", <input {...bind("id")} {...verbatim} readOnly={!isNew} />)}
+      {field("image", "Image", "For example, registry.example/pay-api:1.2.", <input {...bind("image")} {...verbatim} />)}
       {field("commandMode", "Run as", "", (
         <select {...bind("commandMode")}>
           <option value="shell">Shell script (/bin/sh -c)</option>
@@ -74,32 +74,32 @@ export function Form({ form, original, onType, serverErrors, isNew }: Props) {
         area("command", 1), true,
       )}
       {field("instances", "Instances", "", <input {...bind("instances")} inputMode="numeric" />)}
-      {field("cpus", "CPUs", "Cores that are kept for each instance.", <input {...bind("cpus")} inputMode="decimal" />)}
-      {field("mem", "Memory, MiB", "More than this ends an instance.", <input {...bind("mem")} inputMode="decimal" />)}
+      {field("cpus", "CPUs", "Cores reserved for each instance.", <input {...bind("cpus")} inputMode="decimal" />)}
+      {field("mem", "Memory, MiB", "Memory limit. An instance that exceeds it is killed.", <input {...bind("mem")} inputMode="decimal" />)}
       {field("network", "Network", "", (
         <select {...bind("network")}>
-          <option value="container/bridge">Bridge: a port of the node for each</option>
-          <option value="host">The node's own network</option>
+          <option value="container/bridge">Bridge</option>
+          <option value="host">Host</option>
           {original.texts.network === "container" && <option value="container">A Docker network (see JSON)</option>}
         </select>
       ))}
-      {texts.network !== "host" && field("ports", "Ports of the container", "Each with a name, if you like: 8080 http, 9090 admin", <input {...bind("ports")} {...verbatim} />)}
+      {texts.network !== "host" && field("ports", "Container ports", "Comma-separated, with optional names: 8080 http, 9090 admin", <input {...bind("ports")} {...verbatim} />)}
       {field(
         "env", "Environment",
         `One NAME=value per line, as in a .env file. Quote a value that spans several lines. Variables are not expanded.${kept("env", "Secret references")}`,
         area("env", 3), true,
       )}
       {field("labels", "Labels", `One name=value per line, such as team=pay.${kept("labels", "The release command's labels")}`, area("labels", 3), true)}
-      {field("check", "Health check", checks > 1 ? `The first of ${checks} checks. The others are kept.` : "How each instance is asked whether it serves.", (
+      {field("check", "Health check", checks > 1 ? `The first of ${checks} checks. The others are kept.` : "Without a check, an instance counts as healthy once it runs.", (
         <select {...bind("check")}>
-          <option value="">None: it counts as soon as it runs</option>
+          <option value="">None</option>
           <option value="HTTP">HTTP</option>
           <option value="HTTPS">HTTPS</option>
           <option value="TCP">TCP</option>
           {original.texts.check === "COMMAND" && <option value="COMMAND">A command (see JSON)</option>}
         </select>
       ))}
-      {texts.check?.startsWith("HTTP") && field("checkPath", "Path of the check", "", <input {...bind("checkPath")} {...verbatim} />)}
+      {texts.check?.startsWith("HTTP") && field("checkPath", "Check path", "", <input {...bind("checkPath")} {...verbatim} />)}
       {otherErrors.length > 0 && (
         <ul class="plain whole" role="alert">
           {otherErrors.map((it) => <li key={it.path} class="wrong"><code>{it.path}</code> {it.errors.join("; ")}</li>)}

@@ -23,8 +23,8 @@ export function later<P extends object>(title: string | undefined, load: () => P
       <>
         {title && <Heading title={title} />}
         {isGone
-          ? <Empty><p role="alert"><strong>This page did not come.</strong> The server is away, or has another version of it.</p><p><button type="button" onClick={() => location.reload()}>Load it again</button></p></Empty>
-          : <p class="muted" aria-busy="true">Reading…</p>}
+          ? <Empty><p role="alert"><strong>Cannot load this page.</strong> The server is unavailable, or the UI was updated.</p><p><button type="button" onClick={() => location.reload()}>Reload</button></p></Empty>
+          : <p class="muted" aria-busy="true">Loading…</p>}
       </>
     );
   };

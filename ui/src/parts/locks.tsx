@@ -11,7 +11,7 @@ import { TextInput } from "./input.tsx";
 import { Act, Chip, Icon } from "./parts.tsx";
 
 /** For how long, as the API reads it and as people do. */
-const LASTS = [["30m", "30 minutes"], ["2h", "2 hours"], ["8h", "8 hours"], ["1d", "a day"], ["3d", "3 days"], ["7d", "a week"]] as const;
+const LASTS = [["30m", "30 minutes"], ["2h", "2 hours"], ["8h", "8 hours"], ["1d", "1 day"], ["3d", "3 days"], ["7d", "1 week"]] as const;
 
 /** Who has it, and until when. */
 export const terms = (it: Lock): string =>
@@ -29,7 +29,7 @@ export function Held({ id }: { id: string }) {
       {locksOver(id).map((it) => (
         <div class="notice" role="note" key={it.id}>
           <Icon name="lock" />
-          <p><strong>{terms(it)}</strong>{it.path !== id && <>, as all of <code>{it.path}</code></>}{it.reason !== "" && `: ${it.reason}`} <Link of={it} /></p>
+          <p><strong>{terms(it)}</strong>{it.path !== id && <>, as part of <code>{it.path}</code></>}{it.reason !== "" && `: ${it.reason}`} <Link of={it} /></p>
           <Act class="small" onClick={() => unlock(it)}>{it.kind === "pin" ? "Unpin" : "Unlock"}</Act>
         </div>
       ))}
@@ -62,10 +62,10 @@ function Take({ path: given }: { path: string }) {
         return undefined;
       }}
     >
-      <p>Nobody else changes it until then. What fails in it is replaced all the same.</p>
+      <p>Other users cannot change it until the lock expires. Failed instances are still replaced.</p>
       {!given && <p><label>Path <TextInput name="path" autofocus autocomplete="off" spellcheck={false} placeholder="/staging" value={path} onValue={setPath} /></label></p>}
-      <p><label>Why, for whoever meets it <TextInput name="reason" autofocus={!!given} autocomplete="off" value={reason} onValue={setReason} /></label></p>
-      <p><label>For <select value={lasts} onChange={(event) => setLasts(event.currentTarget.value)}>{LASTS.map(([value, text]) => <option key={value} value={value}>{text}</option>)}</select></label></p>
+      <p><label>Reason <TextInput name="reason" autofocus={!!given} autocomplete="off" value={reason} onValue={setReason} /></label></p>
+      <p><label>Duration <select value={lasts} onChange={(event) => setLasts(event.currentTarget.value)}>{LASTS.map(([value, text]) => <option key={value} value={value}>{text}</option>)}</select></label></p>
       <Name name={name} onName={setName} />
     </Ask>
   );
@@ -100,8 +100,8 @@ function End({ of: it }: { of: Lock }) {
       }}
     >
       <p>{terms(it)}{it.reason !== "" && `: ${it.reason}`}.</p>
-      {isPin ? <p>The next deployment changes it again.</p> : <Name name={name} onName={setName} />}
-      {isBroken && <p><label>Why it cannot wait for {it.owner} <TextInput name="why" autofocus autocomplete="off" value={why} onValue={setWhy} /></label></p>}
+      {isPin ? <p>Deployments can change the app again.</p> : <Name name={name} onName={setName} />}
+      {isBroken && <p><label>Reason for breaking {it.owner}'s lock <TextInput name="why" autofocus autocomplete="off" value={why} onValue={setWhy} /></label></p>}
     </Ask>
   );
 }

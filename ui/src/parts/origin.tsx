@@ -12,14 +12,14 @@ export const Shown = ({ at, children }: { at: string | undefined; children: stri
 
 export function Origin({ of: it }: { of: Facts }) {
   const { requestedBy: by, comment, git, ci, release, environment } = it;
-  const who = by.name ?? ci?.actor ?? by.address ?? "the control plane itself";
+  const who = by.name ?? ci?.actor ?? by.address ?? "the control plane";
   const facts: [string, string | undefined, string?][] = [
-    ["By", who], ["Why", comment], ["Release", release, release && releaseHref(release)], ["Environment", environment],
+    ["Requested by", who], ["Comment", comment], ["Release", release, release && releaseHref(release)], ["Environment", environment],
     ["Commit", git?.sha, commitHref(git, ci)], ["Branch", git?.branch], ["Subject", git?.subject], ["Pull request", git?.pr], ["Repository", git?.repo],
     ["Build", ci?.build ?? ci?.url, buildHref(ci)],
   ];
   return (
-    <Card title="Where it comes from">
+    <Card title="Source">
       <dl class="kv">{facts.map(([name, fact, at]) => fact && <><dt>{name}</dt><dd><Shown at={at}>{fact}</Shown></dd></>)}</dl>
     </Card>
   );

@@ -167,15 +167,15 @@ export function Heading({ title, aside, children }: { title: string; aside?: Com
 /** Fields that differ. */
 export const Differences = ({ of }: { of: Difference[] }) =>
   of.length === 0 ? (
-    <p class="muted">Nothing differs.</p>
+    <p class="muted">No differences.</p>
   ) : (
-    <ul class="diff" aria-label="Fields that differ">
+    <ul class="diff" aria-label="Changed fields">
       {of.map((it) => (
         <li key={it.path}>
           <span class="field">{it.path}</span>{" "}
           {it.before !== undefined && <del><span class="vh">was </span>{brief(it.before)}</del>}{" "}
           {it.after !== undefined && <ins><span class="vh">becomes </span>{brief(it.after)}</ins>}
-          {it.after === undefined && <span class="muted"> taken out</span>}
+          {it.after === undefined && <span class="muted"> removed</span>}
           {it.before === undefined && <span class="muted"> new</span>}
         </li>
       ))}

@@ -23,17 +23,17 @@ export function Planned({ wanted, strict, onError }: { wanted: object; strict: b
     );
     return () => { isOld = true; };
   }, [asked, strict]);
-  if (!plan) return <p class="muted" role="status">The cluster looks what would come of it…</p>;
+  if (!plan) return <p class="muted" role="status">Running a dry run…</p>;
   const warnings = [
     ...plan.apps.flatMap((it) => it.warnings ?? []),
     ...(plan.warnings ?? []).map((it) => `${it.path}: ${it.message}`),
   ];
   return (
     <div role="status" class="col">
-      {plan.apps.length === 0 && <p>It is as it was: nothing happens.</p>}
+      {plan.apps.length === 0 && <p>No changes.</p>}
       {plan.apps.map((it) => <p key={it.id}>{instances(it)}</p>)}
-      {plan.refused && <p class="wrong">It would be refused now: {plan.refused.detail}</p>}
-      {plan.waiting?.map((it) => <p key={it} class="wrong">It would wait: {it}</p>)}
+      {plan.refused && <p class="wrong">This change would be rejected: {plan.refused.detail}</p>}
+      {plan.waiting?.map((it) => <p key={it} class="wrong">The deployment would wait: {it}</p>)}
       {warnings.length > 0 && <div class="notice warn"><ul class="plain">{warnings.map((it) => <li key={it}>{it}</li>)}</ul></div>}
     </div>
   );

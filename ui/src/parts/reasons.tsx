@@ -18,35 +18,35 @@ export function Reasons({ of, needs }: { of: Explanation; needs: { cpus: number;
   return (
     <>
       <p>
-        Each needs {figure(needs.cpus)} CPU, {mib(needs.mem)} of memory{needs.disk ? `, ${mib(needs.disk)} of disk` : ""}
-        {(needs.constraints ?? []).map((it) => <>, <code>{it.join(" ")}</code></>)}.
-        {of.nextRetryAt && <> After failures the next launch is in <strong>{span(Date.parse(of.nextRetryAt) - now.value)}</strong>.</>}
+        {failing.length > 0 && <>Each instance needs {figure(needs.cpus)} CPU, {mib(needs.mem)} of memory{needs.disk ? `, ${mib(needs.disk)} of disk` : ""}
+          {(needs.constraints ?? []).map((it) => <>, <code>{it.join(" ")}</code></>)}.</>}
+        {of.nextRetryAt && <> Next retry in <strong>{span(Date.parse(of.nextRetryAt) - now.value)}</strong>.</>}
       </p>
       {failing.length > 0 && (
         <ul class="why">
           {failing.map((it) => (
             <li key={it.reason}>
-              <span>{it.declined === 1 ? "A node" : "Nodes"} that {it.declined === 1 ? (REASONS[it.reason] ?? it.reason) : plural(REASONS[it.reason] ?? it.reason)}</span>
+              <span>{it.declined} of {count(n, "node")} {it.declined === 1 ? (REASONS[it.reason] ?? it.reason) : plural(REASONS[it.reason] ?? it.reason)}</span>
               <Bar used={it.declined} of={n} label={`${it.declined} of ${count(n, "node")}`} tone="wait" />
               <span class="num">{it.declined} / {n}</span>
             </li>
           ))}
         </ul>
       )}
-      {of.closest && <p>The nearest node, <a href={href(`/node/${encodeURIComponent(of.closest.node)}`)}>{of.closest.node}</a>, lacks <strong>{of.closest.lacks.join(", ")}</strong>.</p>}
+      {of.closest && <p>The closest fit, <a href={href(`/node/${encodeURIComponent(of.closest.node)}`)}>{of.closest.node}</a>, lacks <strong>{of.closest.lacks.join(", ")}</strong>.</p>}
       {(of.suggestions ?? []).length > 0 && (
         <>
-          <h3>It would be placed with</h3>
-          <ul class="plain" aria-label="Changes that would place it">
+          <h3>Suggested changes</h3>
+          <ul class="plain" aria-label="Suggested changes">
             {of.suggestions!.map((it) => (
-              <li key={it.what}><strong>{it.what}</strong>{it.command && <> <Act class="small" aria-label={`Change ${of.app}: ${it.what}`} onClick={() => adjust(of.app, it)}>Change it…</Act><Cli line={it.command} /></>}</li>
+              <li key={it.what}><strong>{it.what}</strong>{it.command && <> <Act class="small" aria-label={`Apply to ${of.app}: ${it.what}`} onClick={() => adjust(of.app, it)}>Apply…</Act><Cli line={it.command} /></>}</li>
             ))}
           </ul>
         </>
       )}
       {nearest.length > 0 && (
         <>
-          <h3>Node by node, the nearest first</h3>
+          <h3>Nodes, closest fit first</h3>
           <ul class="plain">
             {nearest.slice(0, NODES_MAX).map((it) => (
               <li key={it.node}><a href={href(`/node/${encodeURIComponent(it.node)}`)}>{it.node}</a>: {it.detail}</li>
@@ -59,4 +59,4 @@ export function Reasons({ of, needs }: { of: Explanation; needs: { cpus: number;
   );
 }
 
-const plural = (it: string): string => it.replace(/^has /, "have ").replace(/^does /, "do ").replace(/^is /, "are ").replace(/^offers /, "offer ").replace(/^keeps /, "keep ");
+const plural = (it: string): string => it.replace(/^has /, "have ").replace(/^does /, "do ").replace(/^is /, "are ");

@@ -30,7 +30,7 @@ export function DeploymentActions({ of, size = "" }: { of: Deployment; size?: st
   return (
     <>
       <Act class={size} onClick={() => void rollBack()}>Roll back</Act>
-      <Act class={`${size} danger`} onClick={() => open(() => <Stop of={of} />)}>Stop</Act>
+      <Act class={`${size} danger`} onClick={() => open(() => <Stop of={of} />)}>Cancel</Act>
     </>
   );
 }
@@ -87,8 +87,8 @@ function RollBackApp({ app, version }: { app: string; version: string }) {
     <Ask title={`Roll back ${app}`} verb="Roll back" run={run}
       line={(force) => (undone ? undoLine(undone, pin.isOn ? [app] : [], pin.reason) : cli.rollback(app, version, pin.isOn, pin.reason, force || running !== undefined))}>
       <p>
-        This restores the version of {clock(version)}{undone ? "" : " and keeps the current number of instances"}.
-        {running && ` It ${only ? "ends" : "takes this app out of"} the deployment in progress.`}
+        This restores the version from {clock(version)}{undone ? "" : " and keeps the current number of instances"}.
+        {running && ` It ${only ? "cancels" : "takes this app out of"} the deployment in progress.`}
       </p>
       <Restored app={app} version={version} keepsInstances={!undone} />
       <PinFields pin={pin} onPin={setPin} what="the app" />
@@ -106,8 +106,8 @@ function RollBackDeployment({ of }: { of: Deployment }) {
   return (
     <Ask title={`Roll back deployment ${short(of.id)}`} verb="Roll back" danger={created.length > 0} ready={isRunning}
       line={() => undoLine(of, pinned, pin.reason)} run={() => undo(of, pinned, pin.reason)}>
-      {!isRunning && <p role="alert"><strong>This deployment has ended.</strong> You can roll back each app on its Versions tab.</p>}
-      <p>This ends the deployment and undoes its changes to {count(of.changes.length, "app")}.</p>
+      {!isRunning && <p role="alert"><strong>This deployment has finished.</strong> You can roll back each app on its Versions tab.</p>}
+      <p>This stops the deployment and undoes its changes to {count(of.changes.length, "app")}.</p>
       {created.length > 0 && <div class="hit"><p>The apps that it created are deleted: {created.join(", ")}.</p></div>}
       {created.length > 0 && <VolumesOfDeleted apps={created} />}
       {restored.slice(0, DIFFS_MAX).map((it) => (
@@ -147,7 +147,8 @@ function Restored({ app, version, keepsInstances }: { app: string; version: stri
   if (error) return <p role="alert" class="wrong">{error.message}</p>;
   if (!value) return <p class="muted" aria-busy="true">Loading…</p>;
   const [{ app: current }, stored] = value;
-  return <Differences of={differences(definition(current), definition(keepsInstances ? { ...stored, instances: current.instances } : stored))} />;
+  const changes = differences(definition(current), definition(keepsInstances ? { ...stored, instances: current.instances } : stored));
+  return changes.length > 0 ? <Differences of={changes} /> : <p class="muted">This version has the same definition as the current one.</p>;
 }
 
 const PinFields = ({ pin, onPin, what }: { pin: Pin; onPin: (pin: Pin) => void; what: string }) => (
@@ -158,12 +159,12 @@ const PinFields = ({ pin, onPin, what }: { pin: Pin; onPin: (pin: Pin) => void; 
 );
 
 const Stop = ({ of }: { of: Deployment }) => (
-  <Ask title={`Stop deployment ${short(of.id)}`} verb="Stop deployment" dismiss="Keep deploying" danger line={() => cli.abandon(of.id)}
+  <Ask title={`Cancel deployment ${short(of.id)}`} verb="Cancel deployment" dismiss="Keep deploying" danger line={() => cli.abandon(of.id)}
     run={async () => {
       await ask("DELETE", `/v2/deployments/${encodeURIComponent(of.id)}?force=true`);
       touch(...of.changes.map((it) => it.app));
       return undefined;
     }}>
-    <p>This ends the deployment of {of.changes.map((it) => it.app).join(", ")} without undoing it. The new definition stays, and old instances that are still running are not replaced.</p>
+    <p>This cancels the deployment of {of.changes.map((it) => it.app).join(", ")} without undoing it. The new definition stays, and old instances that are still running are not replaced.</p>
   </Ask>
 );

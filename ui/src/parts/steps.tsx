@@ -9,7 +9,7 @@ import { Chip, Icon } from "./parts.tsx";
 
 /** How deployments end, in words. */
 export const RESULTS: Record<string, { tone: Tone; word: string }> = {
-  running: { tone: "info", word: "under way" },
+  running: { tone: "info", word: "in progress" },
   succeeded: { tone: "ok", word: "succeeded" },
   failed: { tone: "bad", word: "failed" },
   "rolled-back": { tone: "warn", word: "rolled back" },
@@ -32,7 +32,7 @@ export function Steps({ of }: { of: Deployment }) {
       </ol>
       {of.waiting.length > 0 && (
         <>
-          <h3>{of.status === "running" ? "It waits for" : "Why"}</h3>
+          <h3>{of.status === "running" ? "Waiting for" : "Reason"}</h3>
           <ul class="plain">{of.waiting.map((it) => <li key={it}>{waits(of, it)}</li>)}</ul>
         </>
       )}
@@ -52,11 +52,11 @@ function Step({ of, isActive, hasFailed, undoes }: { of: Change; isActive: boole
         {hasFailed ? <> <Chip tone="bad">failed</Chip></> : !of.settled && !isActive && <span class="muted"> not finished</span>}
         {counts && !of.settled && (
           <span class="muted">
-            {" "}{counts.newServing} of {counts.wanted} new serve{counts.newStaged > 0 ? `, ${counts.newStaged} starting` : ""}{counts.old > 0 ? `, ${counts.old} old left` : ""}
+            {" "}{counts.newServing} of {counts.wanted} updated{counts.newStaged > 0 ? `, ${counts.newStaged} starting` : ""}{counts.old > 0 ? `, ${counts.old} old remaining` : ""}
           </span>
         )}
       </span>
-      {counts && !of.settled && counts.wanted > 0 ? <progress aria-label={`${of.app}: new instances that serve`} value={counts.newServing} max={counts.wanted} /> : null}
+      {counts && !of.settled && counts.wanted > 0 ? <progress aria-label={`${of.app}: updated instances`} value={counts.newServing} max={counts.wanted} /> : null}
     </li>
   );
 }

@@ -113,7 +113,7 @@ function Restore({ volume }: { volume: Volume }) {
       <p><label>Restore to app <TextInput name="app" autocomplete="off" spellcheck={false} value={target} onValue={setTarget} /></label></p>
       {error && <p class="wrong" role="alert">{error.message}</p>}
       {!value ? <p class="muted" aria-busy={!error}>Loading…</p>
-      : !exists && to ? <p class="wrong">There is no app with this id.</p>
+      : !exists && to ? <p class="wrong">No app has this ID.</p>
       : !exists ? <p>{target} is created again from its last definition, with {count(restored.length, "retained volume")}.</p>
       : candidates.length === 0 ? <p>{target} has no other volume. Its next instance starts with this one.</p>
       : (

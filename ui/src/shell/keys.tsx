@@ -11,11 +11,11 @@ areKeysOn.subscribe((on) => (on ? localStorage.removeItem(NAME) : localStorage.s
 export const isHelpOpen = signal(false);
 
 const KEYS: [string, string][] = [
-  ["Ctrl K", "search, go anywhere, do anything"],
+  ["Ctrl K", "search pages, apps and actions"],
   ["g a", "apps"],
   ["g d", "deployments"],
-  ["g r", "releases, how long they take, and performance"],
-  ["g w", "what waits"],
+  ["g r", "releases, stats and performance"],
+  ["g w", "waiting apps"],
   ["g n", "nodes"],
   ["g p", "previews and other environments"],
   ["g l", "locks"],
@@ -23,17 +23,17 @@ const KEYS: [string, string][] = [
   ["g e", "events"],
   ["g i", "about"],
   ["c", "create an app"],
-  ["/", "to the filter"],
+  ["/", "focus the filter"],
   ["Esc", "close"],
-  ["?", "this list"],
+  ["?", "show this list"],
 ];
 
 /** All keys. */
 export const Help = () => (
-  <Dialog title="Keys" onClose={() => (isHelpOpen.value = false)}>
+  <Dialog title="Keyboard shortcuts" onClose={() => (isHelpOpen.value = false)}>
     <dl class="kv">
       {KEYS.map(([key, what]) => [<dt key={key}><kbd>{key}</kbd></dt>, <dd key={what}>{what}</dd>])}
     </dl>
-    <p><label><input type="checkbox" checked={areKeysOn.value} onChange={(event) => (areKeysOn.value = event.currentTarget.checked)} /> Single letters do this</label></p>
+    <p><label><input type="checkbox" checked={areKeysOn.value} onChange={(event) => (areKeysOn.value = event.currentTarget.checked)} /> Enable single-key shortcuts</label></p>
   </Dialog>
 );

@@ -39,7 +39,7 @@ async function arrive(): Promise<void> {
     const [code, state] = [given.get("code"), given.get("state")];
     if (code && state) await ask("POST", "/v3/login/code", { code, state });
     // A word of the standard, and nobody's own text: anybody can make a link to here.
-    else throw new ApiError(403, `The identity provider has not let you in: ${/^[a-z_]{1,40}$/.exec(given.get("error") ?? "")?.[0] ?? "it does not say why"}`);
+    else throw new ApiError(403, `The identity provider rejected the login: ${/^[a-z_]{1,40}$/.exec(given.get("error") ?? "")?.[0] ?? "no reason given"}`);
     // All that was refused is read anew.
     location.reload();
   } catch (caught) {
@@ -86,9 +86,9 @@ export function Login() {
       {refused.value && <Failure error={refused.value} />}
       {provider && <p class="row buttons"><button type="button" class="primary" disabled={busy} onClick={() => void attempt(byProvider)}>Log in with {provider}</button></p>}
       <form class="card" onSubmit={(event) => (event.preventDefault(), token !== "" && void attempt(byToken))} noValidate>
-        <p><label>Your token <input name="token" type="password" class="full" autocomplete="current-password" autofocus={!provider} value={token} onInput={(event) => setToken(event.currentTarget.value.trim())} /></label></p>
-        <div class="row buttons"><button type="submit" class={provider ? "" : "primary"} disabled={busy || token === ""}>{busy ? "Asking…" : "Log in"}</button></div>
-        <p class="muted">Whoever is admin makes one for you:</p>
+        <p><label>Token <input name="token" type="password" class="full" autocomplete="current-password" autofocus={!provider} value={token} onInput={(event) => setToken(event.currentTarget.value.trim())} /></label></p>
+        <div class="row buttons"><button type="submit" class={provider ? "" : "primary"} disabled={busy || token === ""}>{busy ? "Logging in…" : "Log in"}</button></div>
+        <p class="muted">An admin can create a token for you:</p>
         <Cli line="ekiden token create NAME --role viewer" />
       </form>
     </main>

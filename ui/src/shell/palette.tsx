@@ -36,7 +36,7 @@ function entries(): Entry[] {
   return [
     ...(current ? does([current]) : []),
     ...PLACES.map((it) => ({ name: it.name, line: lines[it.name] ?? "", run: () => go(href(it.page)) })),
-    { name: "Flow", line: cli.flow(), run: () => go(href("/flow")) },
+    { name: "Release stats", line: cli.flow(), run: () => go(href("/flow")) },
     { name: "Performance", line: cli.compare("APP"), run: () => go(href("/performance")) },
     { name: "Data", line: cli.data(), run: () => go(href("/data")) },
     ...(acts ? [
@@ -48,11 +48,11 @@ function entries(): Entry[] {
     ...all.map((it) => ({ name: it.id, line: cli.app(it.id), run: () => go(appHref(it.id)) })),
     ...(environments.value ?? []).flatMap((it) => [
       { name: it.path, line: cli.environment(it.path), run: () => go(environmentHref(it.path)) },
-      ...(acts ? [{ name: `Extend ${it.path}`, line: cli.extend(it.path, "72h"), run: () => extend(it) }, { name: `End ${it.path}`, line: cli.end(it.path), run: () => end(it) }] : []),
+      ...(acts ? [{ name: `Extend ${it.path}`, line: cli.extend(it.path, "72h"), run: () => extend(it) }, { name: `Delete ${it.path}`, line: cli.end(it.path), run: () => end(it) }] : []),
     ]),
     ...(nodes.value ?? []).map((it) => ({ name: `node ${it.name}`, line: cli.nodes(), run: () => go(href(`/node/${encodeURIComponent(it.name)}`)) })),
     ...does(all.filter((it) => it !== current)),
-    ...waiting.value.filter((it) => acts && it.nextRetryAt).map(({ id }) => ({ name: `Try ${id} again now`, line: cli.reset(id), run: () => void resetDelay(id) })),
+    ...waiting.value.filter((it) => acts && it.nextRetryAt).map(({ id }) => ({ name: `Retry ${id} now`, line: cli.reset(id), run: () => void resetDelay(id) })),
   ];
 }
 
@@ -116,7 +116,7 @@ export function Palette() {
         onInput={(event) => (setTyped(event.currentTarget.value), setAt(0))}
         onKeyDown={press}
       />
-      <ul class="palette" role="listbox" id="palette-list" aria-label="Found" ref={list}>
+      <ul class="palette" role="listbox" id="palette-list" aria-label="Results" ref={list}>
         {found.map((it, n) => (
           <li key={it.name} id={`palette-${n}`} role="option" aria-selected={n === chosen} onClick={() => run(it)} onMouseMove={() => n !== chosen && setAt(n)}>
             <span>{it.name}</span>
@@ -124,7 +124,7 @@ export function Palette() {
           </li>
         ))}
       </ul>
-      {found.length === 0 && <p class="muted" role="status">Nothing has that name.</p>}
+      {found.length === 0 && <p class="muted" role="status">No results.</p>}
     </Dialog>
   );
 }

@@ -33,7 +33,7 @@ const CreatePage = later("New app", () => import("../pages/editing.ts").then((it
 const together = () => import("../pages/together.ts");
 const ReleasesPage = later("Releases", () => together().then((it) => it.ReleasesPage));
 const ReleasePage = later("Release", () => together().then((it) => it.ReleasePage));
-const FlowPage = later("Flow", () => together().then((it) => it.FlowPage));
+const FlowPage = later("Release stats", () => together().then((it) => it.FlowPage));
 const PerformancePage = later("Performance", () => together().then((it) => it.PerformancePage));
 const AppPerformancePage = later("Performance", () => together().then((it) => it.AppPerformancePage));
 const EnvironmentsPage = later("Environments", () => together().then((it) => it.EnvironmentsPage));
@@ -125,8 +125,8 @@ function Page() {
   if (here === "/about") return <AboutPage />;
   return (
     <>
-      <Heading title="There is no such page" />
-      <p>Nothing stands at <code>{here}</code>. <a href={href("/apps")}>All apps</a> are one click away.</p>
+      <Heading title="Page not found" />
+      <p>There is no page at <code>{here}</code>. <a href={href("/apps")}>Show all apps</a></p>
     </>
   );
 }
@@ -148,23 +148,23 @@ function Banner() {
   const isLost = how === "lost" && now.value - since > 1500;
   const isAway = isLost && now.value - heardAt.value > SILENCE;
   if (isLost && !isAway && trouble.value === "") {
-    return <div class="notice warn" role="alert"><Icon name="warn" /><p>Nothing has been heard since {clock(since)}: what you see may be old. The stream is opened again.</p></div>;
+    return <div class="notice warn" role="alert"><Icon name="warn" /><p>No updates since {clock(since)}, so this page may be out of date. Reconnecting…</p></div>;
   }
   if (!isAway && trouble.value === "") return null;
-  const age = heardAt.value === 0 ? "Nothing was read yet." : `What you see is ${span(now.value - heardAt.value)} old.`;
+  const age = heardAt.value === 0 ? "No data has been loaded." : `This data is ${span(now.value - heardAt.value)} old.`;
   return (
     <div class="notice warn" role="alert">
       <Icon name="warn" />
       <p>
-        <strong>{isAway ? `The server has not answered since ${clock(since)}.` : trouble.value}</strong> {age} It is asked again every few seconds.
+        <strong>{isAway ? `The server has not responded since ${clock(since)}.` : trouble.value}</strong> {age} Retrying every few seconds.
       </p>
-      <button type="button" class="small" onClick={() => (tryNow(), refresh())}>Try now</button>
+      <button type="button" class="small" onClick={() => (tryNow(), refresh())}>Retry now</button>
     </div>
   );
 }
 
 const ENDS: Record<string, { tone: "ok" | "bad" | "warn" | "info"; word: string }> = {
-  running: { tone: "info", word: "under way" },
+  running: { tone: "info", word: "in progress" },
   succeeded: { tone: "ok", word: "succeeded" },
   failed: { tone: "bad", word: "failed" },
   "rolled-back": { tone: "warn", word: "rolled back" },
@@ -175,7 +175,7 @@ const ENDS: Record<string, { tone: "ok" | "bad" | "warn" | "info"; word: string 
 /** What was done, and how it goes on. */
 function Deeds() {
   return (
-    <section class="deeds" aria-label="What was done" aria-live="polite">
+    <section class="deeds" aria-label="Recent actions" aria-live="polite">
       {deeds.value.map((deed) => {
         const found = outcome(deed);
         const end = deed.said !== undefined ? { tone: "info" as const, word: deed.said } : (ENDS[found?.status ?? "running"] ?? ENDS.running!);

@@ -15,7 +15,7 @@ import { areKeysOn, isHelpOpen } from "../../shell/keys.tsx";
 import { href } from "../../shell/router.ts";
 import { theme } from "../../shell/theme.ts";
 
-const THEMES = [["system", "As the system"], ["light", "Light"], ["dark", "Dark"]] as const;
+const THEMES = [["system", "System"], ["light", "Light"], ["dark", "Dark"]] as const;
 
 export function AboutPage() {
   const { value, error } = usePolled("info", () => ask<Info>("GET", "/v2/info"), true);
@@ -23,39 +23,39 @@ export function AboutPage() {
     <>
       <Heading title="About" />
       <div class="grid">
-        <Card title="The cluster">
+        <Card title="Cluster">
           {error && <p role="alert">{error.message}</p>}
           {value && (
             <dl class="kv">
-              <dt>Program</dt><dd>{value.buildref}</dd>
-              <dt>API</dt><dd>that of Marathon {value.version}</dd>
+              <dt>Version</dt><dd>{value.buildref}</dd>
+              <dt>API</dt><dd>Compatible with Marathon {value.version}</dd>
               <dt>Leader</dt><dd><code>{value.leader ?? "none"}</code></dd>
-              <dt>Members</dt><dd>{value.marathon_config.ha ? "several: others stand by" : "one"}</dd>
-              <dt>Id</dt><dd><code>{value.frameworkId ?? "–"}</code></dd>
+              <dt>Servers</dt><dd>{value.marathon_config.ha ? "multiple (high availability)" : "single server"}</dd>
+              <dt>ID</dt><dd><code>{value.frameworkId ?? "–"}</code></dd>
               <dt>Apps</dt><dd>{ids.value.length}</dd>
               <dt>Nodes</dt><dd>{nodes.value?.length ?? "–"}</dd>
             </dl>
           )}
-          {may("admin") && <p><a href={href("/audit")}>Who changed what</a></p>}
+          {may("admin") && <p><a href={href("/audit")}>Audit log</a></p>}
           <Cli line={cli.version()} />
         </Card>
-        <Card title="This page">
+        <Card title="This browser">
           <dl class="kv">
-            <dt>Events</dt><dd>{link.value.how === "live" ? "live" : link.value.how}, since {clock(link.value.since)}</dd>
-            <dt>Last word of the server</dt><dd>{heardAt.value === 0 ? "none yet" : `${span(now.value - heardAt.value)} ago`}</dd>
+            <dt>Event stream</dt><dd>{link.value.how === "live" ? "live" : link.value.how}, since {clock(link.value.since)}</dd>
+            <dt>Last update</dt><dd>{heardAt.value === 0 ? "none yet" : `${span(now.value - heardAt.value)} ago`}</dd>
           </dl>
           <fieldset>
-            <legend>Colours</legend>
+            <legend>Theme</legend>
             {THEMES.map(([name, text]) => <label key={name}><input type="radio" name="theme" checked={theme.value === name} onChange={() => (theme.value = name)} /> {text}</label>)}
           </fieldset>
-          {session.value?.name ? <Owner of={session.value} /> : <p><label>Your name, for others to read <input name="who" autocomplete="username" maxLength={CHARS_MAX} defaultValue={who.peek()} onChange={(event) => call(event.currentTarget.value)} /></label></p>}
-          <p><label><input type="checkbox" checked={areKeysOn.value} onChange={(event) => (areKeysOn.value = event.currentTarget.checked)} /> Single letters are keys</label> <button type="button" class="small" onClick={() => (isHelpOpen.value = true)}>All keys</button></p>
+          {session.value?.name ? <Owner of={session.value} /> : <p><label>Your name, shown to other users <input name="who" autocomplete="username" maxLength={CHARS_MAX} defaultValue={who.peek()} onChange={(event) => call(event.currentTarget.value)} /></label></p>}
+          <p><label><input type="checkbox" checked={areKeysOn.value} onChange={(event) => (areKeysOn.value = event.currentTarget.checked)} /> Enable single-key shortcuts</label> <button type="button" class="small" onClick={() => (isHelpOpen.value = true)}>Show shortcuts</button></p>
         </Card>
-        <Card title="For programs">
+        <Card title="API and metrics">
           <ul class="plain">
-            <li><a href="/help" target="_blank" rel="noopener">Every route of the API</a></li>
-            <li><a href="/v3/openapi.json" target="_blank" rel="noopener">The API as OpenAPI</a></li>
-            <li><a href="/metrics/prometheus" target="_blank" rel="noopener">This member's metrics, for Prometheus</a></li>
+            <li><a href="/help" target="_blank" rel="noopener">API routes</a></li>
+            <li><a href="/v3/openapi.json" target="_blank" rel="noopener">OpenAPI specification</a></li>
+            <li><a href="/metrics/prometheus" target="_blank" rel="noopener">Prometheus metrics of this server</a></li>
           </ul>
         </Card>
       </div>

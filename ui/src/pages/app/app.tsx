@@ -63,7 +63,7 @@ export function AppPage({ id }: { id: string }) {
   const isGone = wasThere.current && !it;
   const shown = isGone ? undefined : (it ?? found.value?.[0].app);
   const how = known ?? found.value?.[1];
-  if (!shown || !how) return <Missing id={id} error={isGone ? new ApiError(404, "It was deleted.") : found.error} />;
+  if (!shown || !how) return <Missing id={id} error={isGone ? new ApiError(404, "The app was deleted.") : found.error} />;
   const isCurrent = explained.value?.deployment === changing(shown)?.id || !rests;
   const why = isCurrent ? explained.value : undefined;
   const tab = TABS.find((part) => part.tab === parameter("tab")) ?? TABS[0]!;
@@ -85,7 +85,7 @@ export function AppPage({ id }: { id: string }) {
               <Act onClick={() => restart(shown)} disabled={shown.instances === 0}>Restart</Act>
             </>
           )}
-          {job && shown.instances === 0 ? <Act onClick={() => resume(shown, job)}>Resume</Act> : <Act onClick={() => suspend(shown)} disabled={shown.instances === 0}>Suspend</Act>}
+          {shown.instances === 0 ? <Act onClick={() => (job ? resume(shown, job) : scale(shown))}>Resume</Act> : <Act onClick={() => suspend(shown)}>Suspend</Act>}
           <Act onClick={() => lock(id)}>Lock</Act>
           <Act class="danger" onClick={() => remove(shown)}>Delete</Act>
         </span>
@@ -93,7 +93,7 @@ export function AppPage({ id }: { id: string }) {
       <p class="lead">{headline(how, why)}</p>
       <Inside id={id} />
       <Held id={id} />
-      <nav aria-label={`Parts of ${id}`}>
+      <nav aria-label={`Sections of ${id}`}>
         <ul class="tabs" ref={strip}>
           {TABS.filter((part) => part.tab !== "terminal" || may("operator")).map((part) => (
             <li key={part.tab}>
@@ -111,11 +111,11 @@ function Missing({ id, error }: { id: string; error: ApiError | undefined }) {
   return (
     <>
       <Heading title={id} />
-      {!error ? <p class="muted" aria-busy="true">Reading…</p>
+      {!error ? <p class="muted" aria-busy="true">Loading…</p>
       : error.status === 404 ? (
         <Empty>
-          <p><strong>There is no app {id}.</strong> It was deleted, or never there.</p>
-          <p><a href={href("/apps")}>All apps</a> · <a href={href("/events", { filter: id })}>What happened to it</a></p>
+          <p><strong>App {id} not found.</strong> It may have been deleted.</p>
+          <p><a href={href("/apps")}>All apps</a> · <a href={href("/events", { filter: id })}>Show events</a></p>
         </Empty>
       ) : <p role="alert">{error.message}</p>}
       {error?.status === 404 && <AppVolumes id={id} />}

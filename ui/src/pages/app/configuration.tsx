@@ -83,12 +83,12 @@ export function Configuration({ app }: Part) {
   return (
     <div class="col">
       {theirs.length > 0 && !busy && (
-        <Card title="It was changed meanwhile" tone="held">
-          <p>Somebody saved another version while this was open:</p>
+        <Card title="This app has changed" tone="held">
+          <p>Another version was saved while you were editing:</p>
           <Differences of={theirs} />
           <div class="row buttons">
-            <button type="button" class="primary" onClick={rebase} disabled={!wanted}>Put my changes on theirs</button>
-            <button type="button" onClick={discard}>Begin anew with theirs</button>
+            <button type="button" class="primary" onClick={rebase} disabled={!wanted}>Apply my changes on top</button>
+            <button type="button" onClick={discard}>Discard my changes</button>
           </div>
         </Card>
       )}
@@ -96,18 +96,18 @@ export function Configuration({ app }: Part) {
         <Editor edit={edit} onEdit={change} errors={error?.details ?? []} isNew={false} />
         {error && <Failure error={error} />}
         {isReviewing && wanted && (
-          <div role="region" aria-label="What will change" class="review">
-            <h3>What will change</h3>
+          <div role="region" aria-label="Review changes" class="review">
+            <h3>Review changes</h3>
             <Differences of={changes} />
             {changes.length > 0 && <Planned wanted={{ ...wanted, id: app.id }} strict={strict} onError={fail} />}
           </div>
         )}
-        <p><label><input type="checkbox" checked={strict} onChange={(event) => setStrict(event.currentTarget.checked)} /> Refuse fields that have no effect: one of them may be mistyped</label></p>
+        <p><label><input type="checkbox" checked={strict} onChange={(event) => setStrict(event.currentTarget.checked)} /> Reject unknown or unsupported fields</label></p>
         <div class="row buttons">
           {isReviewing && changes.length > 0
             ? <Act class="primary" disabled={busy || theirs.length > 0} onClick={() => void save()}>{busy ? "Saving…" : held ? "Take over and save" : "Save"}</Act>
             : <Act class="primary" disabled={!wanted || changes.length === 0 || theirs.length > 0} onClick={() => setReviewing(true)}>Review {changes.length > 0 ? (changes.length === 1 ? "1 change" : `${changes.length} changes`) : "changes"}</Act>}
-          <button type="button" disabled={!draft?.hasChanges} onClick={discard}>Undo all</button>
+          <button type="button" disabled={!draft?.hasChanges} onClick={discard}>Undo changes</button>
         </div>
         <Cli line={cli.edit(app.id, held)} />
       </Card>

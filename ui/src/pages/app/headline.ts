@@ -5,25 +5,25 @@ import { REASONS, type Word, there } from "../../status.ts";
 
 /** The sentences over an app's page. */
 export function headline(it: AppSummary, why: Explanation | undefined): string {
-  const old = why && why.instances.oldServing > 0 ? ` ${count(why.instances.oldServing, "instance")} of the version before still ${why.instances.oldServing === 1 ? "serves" : "serve"}.` : "";
-  const failure = it.lastFailure?.message ?? "nobody knows why";
-  const next = it.nextRetryAt ? ` Next try in ${span(Date.parse(it.nextRetryAt) - now.value)}.` : " It is being tried again.";
+  const old = why && why.instances.oldServing > 0 ? ` ${count(why.instances.oldServing, "instance")} of the previous version ${why.instances.oldServing === 1 ? "is" : "are"} still running.` : "";
+  const failure = it.lastFailure?.message ?? "unknown cause";
+  const next = it.nextRetryAt ? ` Next retry in ${span(Date.parse(it.nextRetryAt) - now.value)}.` : " Retrying now.";
   const since = span(now.value - Date.parse(it.since));
   const says = why?.waiting[0] === undefined ? "" : ` ${sentence(why.waiting[0], it.id)}`;
   if (it.job && !it.waits && it.status !== "suspended") return job(it.job) + (it.status === "deploying" && !it.job.run ? says : "");
   switch (it.status as Word) {
     case "lost":
-      return `${there(it)}. Instances of it are on a node that is lost; others take their places as its unreachable strategy says.`;
+      return `${there(it)}. Some instances are on a lost node. The app's unreachable strategy determines when they are replaced.`;
     case "crash-looping":
-      return `${there(it)}. What is started ends again, for ${since}: ${failure}.${old}${next}`;
+      return `Crashing for ${since}: ${failure}. ${there(it)}.${old}${next}`;
     case "delayed":
-      return `${there(it)}. It cannot be started: ${failure}.${old}${next}`;
+      return `Cannot start: ${failure}. ${there(it)}.${old}${next}`;
     case "waiting":
-      return `${there(it)}; ${it.instances.missing} ${it.instances.missing === 1 ? "has" : "have"} waited for ${since}: ${because(why) ?? it.reason}.${old}`;
+      return `${there(it)}; ${it.instances.missing} ${it.instances.missing === 1 ? "has" : "have"} been waiting for ${since}: ${because(why) ?? it.reason}.${old}`;
     case "deploying":
-      return `${there(it)}.${says || " A deployment changes it."}${old}`;
+      return `${there(it)}.${says || " A deployment is in progress."}${old}`;
     case "suspended":
-      return it.job ? "It does not run until it is resumed." : "It shall have no instances. Scale it up to have it again.";
+      return it.job ? "Suspended. The job does not run until you resume it." : "Suspended. Resume the app to start instances.";
     case "degraded":
       return `${there(it)}.${says}${it.lastFailure ? ` Last failure: ${failure}.` : ""}`;
     default:
@@ -33,11 +33,11 @@ export function headline(it: AppSummary, why: Explanation | undefined): string {
 
 /** How a job ran last, or runs, and when it will. */
 export function job({ run, runs: [last], schedule, nextRunAt }: Job): string {
-  const next = nextRunAt ? ` Next run at ${clock(nextRunAt)}, in ${span(Date.parse(nextRunAt) - now.value)}.` : schedule ? "" : " It runs again when it is deployed anew, or by hand.";
-  if (run) return `Run ${run.number} is under way for ${span(now.value - Date.parse(run.startedAt))}.${run.failures > 0 ? ` Of its tries ${run.failures} failed.` : ""}`;
-  if (!last) return `It has not run yet.${next}`;
+  const next = nextRunAt ? ` Next run at ${clock(nextRunAt)}, in ${span(Date.parse(nextRunAt) - now.value)}.` : schedule ? "" : " The job runs when you deploy it or start it manually.";
+  if (run) return `Run ${run.number} has been in progress for ${span(now.value - Date.parse(run.startedAt))}.${run.failures > 0 ? ` ${count(run.failures, "attempt")} failed.` : ""}`;
+  if (!last) return `No runs yet.${next}`;
   const how = last.result === "succeeded" || last.result === "failed" ? last.result : `was ${last.result}`;
-  return `It ran last ${ago(last.endedAt ?? last.startedAt)}, and ${how}${last.message && last.result !== "succeeded" ? `: ${last.message}` : ""}.${next}`;
+  return `The last run ${how} ${ago(last.endedAt ?? last.startedAt)}${last.message && last.result !== "succeeded" ? `: ${last.message}` : ""}.${next}`;
 }
 
 /** Why no node takes one: what most of them say. */

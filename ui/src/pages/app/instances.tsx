@@ -14,7 +14,7 @@ const STATES: Record<string, [Tone, string]> = {
   TASK_STAGING: ["info", "starting"],
   TASK_STARTING: ["info", "starting"],
   TASK_RUNNING: ["ok", "running"],
-  TASK_KILLING: ["warn", "ending"],
+  TASK_KILLING: ["warn", "stopping"],
   TASK_UNREACHABLE: ["bad", "lost"],
   TASK_LOST: ["bad", "lost"],
 };
@@ -32,7 +32,7 @@ export function taskState(it: Task, isChecked: boolean): { tone: Tone; word: str
 /** The instances, small. */
 export function Cards({ app }: { app: App }) {
   const tasks = app.tasks ?? [];
-  if (tasks.length === 0) return <p class="muted">None is there.</p>;
+  if (tasks.length === 0) return <p class="muted">No instances.</p>;
   return (
     <ul class="nodes">
       {tasks.slice(0, 12).map((it) => {
@@ -40,6 +40,7 @@ export function Cards({ app }: { app: App }) {
         return (
           <li key={it.id} class={`inst ${tone}`}>
             <strong>{it.slaveId ?? it.host}{(it.ports ?? []).length > 0 ? `:${it.ports![0]}` : ""}</strong>
+            <code title={it.id}>{short(it.id)}</code>
             <span><Chip tone={tone}>{word}</Chip></span>
             <span class="muted">{isOutdated(app.id, it.version) ? "older version, " : ""}{it.startedAt ? ago(it.startedAt).replace(" ago", "") : "not started yet"}</span>
             {why && <span class="hint">{why}</span>}
@@ -62,11 +63,11 @@ export function Instances({ app, how }: Part) {
     choose(next);
   };
   return (
-    <Card title="Instances" aside={how.job ? "while it runs" : `${app.instances} wanted`} actions={<Act class="danger" disabled={hit.length === 0} onClick={() => kill(app, hit)}>Kill {hit.length > 0 ? hit.length : "selected"}</Act>}>
-      {tasks.length === 0 ? <Empty>None is there.</Empty> : (
+    <Card title="Instances" aside={how.job ? "of the current run" : `${app.instances} desired`} actions={<Act class="danger" disabled={hit.length === 0} onClick={() => kill(app, hit)}>Kill {hit.length > 0 ? hit.length : "selected"}</Act>}>
+      {tasks.length === 0 ? <Empty>No instances.</Empty> : (
         <Scroll label={`Instances of ${app.id}`}>
           <table>
-            <thead><tr><td /><th scope="col">Instance</th><th scope="col">State</th><th scope="col">Node</th><th scope="col" class="num">Ports</th><th scope="col">Version</th><th scope="col">Since</th><td /></tr></thead>
+            <thead><tr><td /><th scope="col">Instance</th><th scope="col">State</th><th scope="col">Node</th><th scope="col" class="num">Ports</th><th scope="col">Version</th><th scope="col">Started</th><td /></tr></thead>
             <tbody>
               {tasks.map((it) => {
                 const { tone, word, why } = taskState(it, isChecked);

@@ -38,7 +38,7 @@ export function Logs({ app }: Part) {
   const asked = question(app);
   const key = new URLSearchParams(asked).toString();
   const list = useRef<HTMLDivElement>(null);
-  const [state, say] = useState("Reading…");
+  const [state, say] = useState("Loading…");
   const [refusal, refuse] = useState("");
   const [held, setHeld] = useState(0);
   const isHeld = parameter("follow") === "off";
@@ -53,7 +53,7 @@ export function Logs({ app }: Part) {
     const box = list.current!;
     box.replaceChildren();
     refuse("");
-    say("Reading…");
+    say("Loading…");
     const search = expression(asked.grep, asked.invert === "true");
     const stop = new AbortController();
     let waiting: (LoggedLine | string)[] = [];
@@ -93,7 +93,7 @@ export function Logs({ app }: Part) {
       }
       idle ||= whenIdle(fillSome);
       if (isAtEnd) box.scrollTop = box.scrollHeight;
-      say(n === 0 ? "Nothing was written, or nothing passes." : "");
+      say(n === 0 ? "No matching log lines." : "");
     };
     release.current = draw;
     const take = (data: string): void => {
@@ -115,8 +115,8 @@ export function Logs({ app }: Part) {
         } catch (error) {
           if (stop.signal.aborted) return;
           // To ask the same again would be answered the same.
-          if (error instanceof ApiError && error.status >= 400 && error.status < 500) return refuse(error.message);
-          say("The stream broke; it is opened again.");
+          if (error instanceof ApiError && error.status >= 400 && error.status < 500) return refuse(error.message.includes("'grep'") ? "The search is not a valid regular expression. To match a character such as ( or [ literally, put a backslash before it." : error.message);
+          say("The log stream was interrupted. Retrying…");
         }
         await new Promise((done) => setTimeout(done, AGAIN));
       }
@@ -132,12 +132,12 @@ export function Logs({ app }: Part) {
   const instances = [...new Set([...(app.tasks ?? []).map((it) => it.id), ...(asked.instance ? [asked.instance] : [])])];
   const file = (kind: string): string => `/v3/logs?${key}&download=${kind}`;
   return (
-    <Card title="Log" aside="of all instances, also those that are gone, in the order of time" actions={
+    <Card title="Logs" aside="from all instances, including stopped ones, oldest first" actions={
       <button type="button" aria-pressed={!isHeld} onClick={() => setParameters({ follow: isHeld ? "" : "off" })}>Follow</button>
     }>
       <div class="row fields">
         <Search />
-        <label><input type="checkbox" checked={parameter("invert") !== ""} disabled={!parameter("grep")} onChange={(event) => setParameters({ invert: event.currentTarget.checked ? "yes" : "" })} /> all others</label>
+        <label><input type="checkbox" checked={parameter("invert") !== ""} disabled={!parameter("grep")} onChange={(event) => setParameters({ invert: event.currentTarget.checked ? "yes" : "" })} /> Invert match</label>
         <label>Stream <select value={parameter("stream")} onChange={(event) => setParameters({ stream: event.currentTarget.value })}>
           <option value="">both</option><option value="stdout">stdout</option><option value="stderr">stderr</option>
         </select></label>
@@ -150,9 +150,9 @@ export function Logs({ app }: Part) {
       </div>
       {refusal && <p key="refusal" class="bad" role="alert">{refusal}</p>}
       {state && !refusal && <p key="state" class="muted" role="status">{state}</p>}
-      {isHeld && held > 0 && <p key="held" class="muted" role="status">{held === KEPT ? `${held} or more` : held} lines since it was held.</p>}
-      <div key="lines" class="log lines" ref={list} tabIndex={0} role="log" aria-live="off" aria-label={`What ${app.id} wrote`} />
-      <p class="row"><a href={file("plain")} download>Download</a> <a href={file("gz")} download>Download, packed</a> <span class="muted">all that passes, not only what is shown</span></p>
+      {isHeld && held > 0 && <p key="held" class="muted" role="status">Paused. New lines: {held === KEPT ? `${held} or more` : held}</p>}
+      <div key="lines" class="log lines" ref={list} tabIndex={0} role="log" aria-live="off" aria-label={`Logs of ${app.id}`} />
+      <p class="row"><a href={file("plain")} download>Download</a> <a href={file("gz")} download>Download compressed</a> <span class="muted">Downloads include all matching lines.</span></p>
       <Cli line={cli.logs(app.id, asked)} />
     </Card>
   );

@@ -9,9 +9,9 @@ import type { Part } from "./app.tsx";
 export function Metrics({ app }: Part) {
   const own = deployments.value.filter((it) => it.changes.some((change) => change.app === app.id));
   const marks = own.flatMap((it): Mark[] => {
-    const began: Mark = { at: Date.parse(it.version) / 1000, what: "a deployment began", tone: "info" };
+    const began: Mark = { at: Date.parse(it.version) / 1000, what: "deployment started", tone: "info" };
     if (!it.endedAt) return [began];
-    return [began, { at: Date.parse(it.endedAt) / 1000, what: `it ended: ${it.status}`, tone: it.status === "succeeded" ? "ok" : "bad" }];
+    return [began, { at: Date.parse(it.endedAt) / 1000, what: `deployment ${it.status.replace("-", " ")}`, tone: it.status === "succeeded" ? "ok" : "bad" }];
   });
   return (
     <>

@@ -13,11 +13,11 @@ export function Runs({ id, job }: { id: string; job: Job }) {
   // The stream tells of the newest at once; of what is known twice the end counts.
   const all = [...new Map([job.run, ...job.runs, ...runs(id)].flatMap((it): [number, JobRun][] => (it ? [[it.number, it]] : []))).values()];
   return (
-    <Card title="Runs" aside={job.schedule ? <><code>{job.schedule}</code> in {job.timeZone ?? "UTC"}</> : "when it is deployed"}>
-      {all.length === 0 ? <Empty>It has not run yet.</Empty> : (
+    <Card title="Runs" aside={job.schedule ? <><code>{job.schedule}</code> in {job.timeZone ?? "UTC"}</> : "on each deployment"}>
+      {all.length === 0 ? <Empty>No runs yet.</Empty> : (
         <Scroll label={`Runs of ${id}`}>
           <table>
-            <thead><tr><th scope="col" class="num">Run</th><th scope="col">Result</th><th scope="col">Began</th><th scope="col" class="num">Took</th><th scope="col">Why</th><td /></tr></thead>
+            <thead><tr><th scope="col" class="num">Run</th><th scope="col">Result</th><th scope="col">Started</th><th scope="col" class="num">Duration</th><th scope="col">Details</th><td /></tr></thead>
             <tbody>{all.map((it) => <Row key={it.number} id={id} of={it} />)}</tbody>
           </table>
         </Scroll>
@@ -30,10 +30,10 @@ export function Runs({ id, job }: { id: string; job: Job }) {
 const Row = ({ id, of: it }: { id: string; of: JobRun }) => (
   <tr>
     <th scope="row" class="num">{it.number}</th>
-    <td><Chip tone={TONES[it.result ?? ""] ?? "info"}>{it.result ?? "under way"}</Chip></td>
+    <td><Chip tone={TONES[it.result ?? ""] ?? "info"}>{it.result ?? "running"}</Chip></td>
     <td>{clock(it.startedAt)} <span class="muted opt nowrap"><Ago time={it.startedAt} /></span></td>
     <td class="num">{!it.task ? "–" : it.endedAt ? span(Date.parse(it.endedAt) - Date.parse(it.startedAt)) : <Age of={it} />}</td>
-    <td class="changes">{it.message}<div class="hint">{it.deployment ? <a href={href(`/deployment/${it.deployment}`)}>by a deployment</a> : "by its schedule"}</div></td>
+    <td class="changes">{it.message}<div class="hint">{it.deployment ? <a href={href(`/deployment/${it.deployment}`)}>manual run or deployment</a> : "scheduled"}</div></td>
     <td>{it.task && <a href={appHref(id, "logs", it.task)} aria-label={`Logs of run ${it.number}`}>Logs</a>}</td>
   </tr>
 );

@@ -14,9 +14,9 @@ export function Shells({ app }: Part) {
   const running = (app.tasks ?? []).filter((it) => it.state === "TASK_RUNNING");
   const [opened, open] = useState({ task: "", n: 0 });
   const chosen = running.find((it) => it.id === parameter("instance")) ?? running[0];
-  if (!chosen && opened.task === "") return <Empty>No instance runs in which a shell could be opened.</Empty>;
+  if (!chosen && opened.task === "") return <Empty>A terminal requires a running instance.</Empty>;
   return (
-    <Card title="Terminal" aside="Who opened it is told to all, as an event.">
+    <Card title="Terminal" aside="Opening a shell is recorded in Events.">
       <form
         class="row"
         onSubmit={(event) => {
@@ -30,7 +30,7 @@ export function Shells({ app }: Part) {
             {running.map((it) => <option key={it.id} value={it.id}>{short(it.id)} on {it.slaveId ?? it.host}</option>)}
           </select>
         </label>
-        <button type="submit" class="primary" disabled={!chosen}>{opened.task === "" ? "Open a shell" : "Open another one"}</button>
+        <button type="submit" class="primary" disabled={!chosen}>{opened.task === "" ? "Open a shell" : "Open a new shell"}</button>
       </form>
       {opened.task !== "" && <Shell key={opened.n} task={opened.task} close={() => open({ task: "", n: opened.n })} />}
       <Cli line={cli.exec(chosen?.id ?? opened.task)} />
@@ -48,7 +48,7 @@ function Shell({ task, close }: { task: string; close: () => void }) {
   const box = useRef<HTMLDivElement>(null);
   const out = useRef<HTMLButtonElement>(null);
   const socket = useRef<WebSocket>(undefined);
-  const [said, say] = useState("It is being opened…");
+  const [said, say] = useState("Connecting…");
   const [isOpen, setOpen] = useState(false);
   useEffect(() => {
     let isGone = false;
@@ -57,7 +57,7 @@ function Shell({ task, close }: { task: string; close: () => void }) {
       if (socket.current?.readyState === WebSocket.OPEN) socket.current.send(new Uint8Array([channel, ...bytes]));
     };
     const tellSize = (): void => tell(SIZE, new TextEncoder().encode(JSON.stringify(shown!.size())));
-    const gone = (): void => say("It cannot be opened: the server has another version of this page. Load it again.");
+    const gone = (): void => say("Cannot open the terminal because the UI was updated. Reload the page.");
     void import("../../parts/terminal.ts").then(({ screen }) => {
       if (isGone) return;
       shown = screen(box.current!, (bytes) => tell(INPUT, bytes), tellSize, () => out.current?.focus());
@@ -73,7 +73,7 @@ function Shell({ task, close }: { task: string; close: () => void }) {
       line.onopen = () => {
         wasOpen = true;
         setOpen(true);
-        say("It is open. F6 leaves it for the button below.");
+        say("Connected. Press F6 to move the focus out of the terminal.");
         shown?.focus();
       };
       line.onmessage = ({ data }: MessageEvent<ArrayBuffer>) => {
@@ -85,7 +85,7 @@ function Shell({ task, close }: { task: string; close: () => void }) {
       line.onclose = () => {
         if (isGone) return;
         setOpen(false);
-        if (wasOpen) return say(end || "The connection broke, and what ran was ended with it.");
+        if (wasOpen) return say(end || "The connection was lost and the shell was stopped.");
         // Browsers do not say why a WebSocket is refused; asked for as a page, the same address does.
         ask("GET", path).catch((error: unknown) => say(reason(error)));
       };
@@ -99,17 +99,17 @@ function Shell({ task, close }: { task: string; close: () => void }) {
   return (
     <>
       <p role="status">{said}</p>
-      <div ref={box} class="screen" hidden={!isOpen && said.startsWith("It was refused")} />
-      <p><button type="button" ref={out} onClick={close}>{isOpen ? "Close the shell" : "Put it away"}</button></p>
+      <div ref={box} class="screen" hidden={!isOpen && said.startsWith("Cannot connect")} />
+      <p><button type="button" ref={out} onClick={close}>{isOpen ? "Close the shell" : "Dismiss"}</button></p>
     </>
   );
 }
 
 const ended = (it: { exitCode?: number; message?: string }): string =>
-  it.exitCode === undefined ? `It ended: ${it.message}` : `It has ended with exit code ${it.exitCode}.`;
+  it.exitCode === undefined ? `The shell stopped: ${it.message}` : `The shell exited with code ${it.exitCode}.`;
 
 /** The server's own reason. Asked for as a page it says nothing of what came later, such as an agent that is away. */
 const reason = (error: unknown): string => {
   const it = error instanceof ApiError ? error : new ApiError(0, `${error}`);
-  return `It was refused: ${it.status === 426 ? "the line below says why, on the command line. Perhaps a proxy passes on no WebSockets." : it.message}`;
+  return `Cannot connect: ${it.status === 426 ? "a proxy may be blocking WebSockets. Run the command below for details." : it.message}`;
 };

@@ -26,11 +26,11 @@ export function Versions({ app, how }: Part) {
   const pinned = locksOver(app.id).find((it) => it.kind === "pin")?.version;
   return (
     <div class="col">
-      <Card title="Versions" aside={known.current && `${all.length} kept`}>
+      <Card title="Versions" aside={known.current && `${all.length} stored`}>
         {error && <p role="alert">{error.message}</p>}
         <Scroll label={`Versions of ${app.id}`}>
           <table>
-            <thead><tr><th scope="col">Accepted</th><th scope="col">How it ended</th><th scope="col">Deployment</th><td /></tr></thead>
+            <thead><tr><th scope="col">Created</th><th scope="col">Result</th><th scope="col">Deployment</th><td /></tr></thead>
             <tbody>
               {all.map((version) => {
                 // The app's own result: it may have succeeded in a deployment that failed for another app.
@@ -46,7 +46,7 @@ export function Versions({ app, how }: Part) {
                       <span class="row">
                         {version === app.version ? <Chip tone="mute" icon="ok">current</Chip> : (
                           <>
-                            <button type="button" class="small" aria-label={`Compare ${clock(version)} with the current one`} onClick={() => setParameters({ from: version, to: app.version })}>Compare</button>
+                            <button type="button" class="small" aria-label={`Compare ${clock(version)} with the current version`} onClick={() => setParameters({ from: version, to: app.version })}>Compare</button>
                             <Act class="small" aria-label={`Roll back to ${clock(version)}`} onClick={() => rollBackApp(app.id, version)}>Roll back</Act>
                           </>
                         )}
@@ -77,7 +77,7 @@ export function Versions({ app, how }: Part) {
 export function Compared({ app, from, to }: { app: string; from: string; to: string }) {
   const load = (version: string): Promise<App> => ask<App>("GET", `${appPath(app)}/versions/${version}`);
   const { value, error } = usePolled(`${app} ${from} ${to}`, () => Promise.all([load(from), load(to)]), false);
-  if (error) return <p class="muted">{error.status === 404 ? "One of them is no longer kept." : error.message}</p>;
-  if (!value) return <p class="muted" aria-busy="true">Reading…</p>;
+  if (error) return <p class="muted">{error.status === 404 ? "One of these versions is no longer stored." : error.message}</p>;
+  if (!value) return <p class="muted" aria-busy="true">Loading…</p>;
   return <Differences of={differences(definition(value[0]) as Json, definition(value[1]) as Json)} />;
 }

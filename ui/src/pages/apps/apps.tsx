@@ -56,16 +56,16 @@ export function AppsPage() {
               </button>
             ))}
           </span>
-          <span class="seg end" role="group" aria-label="Order">
+          <span class="seg end" role="group" aria-label="View">
             <button type="button" aria-pressed={!isFlat} onClick={() => setParameters({ view: "" })}>Tree</button>
             <button type="button" aria-pressed={isFlat} onClick={() => setParameters({ view: "flat" })}>Flat</button>
           </span>
         </div>
       )}
-      {!isLoaded.value ? <p class="muted" aria-busy="true">Reading…</p>
+      {!isLoaded.value ? <p class="muted" aria-busy="true">Loading…</p>
       : all === 0 ? <First />
       : shown.length === 0 ? (
-        <Empty><p><strong>No app passes this filter.</strong></p><button type="button" onClick={() => setParameters({ filter: "" })}>Show all {all}</button></Empty>
+        <Empty><p><strong>No apps match the filter.</strong></p><button type="button" onClick={() => setParameters({ filter: "" })}>Show all {all}</button></Empty>
       ) : <Table rows={rows} closed={closed} />}
       {all > 0 && <Cli line={cli.apps()} />}
     </>
@@ -75,9 +75,9 @@ export function AppsPage() {
 /** Nothing runs yet. */
 const First = () => (
   <Card title="No apps yet">
-    <p>An app is a Docker image that shall run in a number of equal instances, wherever there is room.</p>
-    {may("deployer") && <p><a class="button primary" href={href("/new")}>Create the first one</a></p>}
-    <p class="muted">Or on the command line:</p>
+    <p>An app runs identical instances of a Docker image on nodes that have free capacity.</p>
+    {may("deployer") && <p><a class="button primary" href={href("/new")}>Create an app</a></p>}
+    <p class="muted">Or use the CLI:</p>
     <Cli line="ekiden deploy app.json --wait" />
   </Card>
 );
@@ -125,7 +125,7 @@ function Table({ rows, closed }: { rows: Row[]; closed: Set<string> }) {
           <thead>
             <tr>
               <th scope="col">App</th><th scope="col">Status</th><th scope="col">Health</th><th scope="col" class="num">Instances</th>
-              <th scope="col" class="num opt">CPU</th><th scope="col" class="num opt">Memory</th><th scope="col" class="opt">Image</th><th scope="col" class="opt">Changed</th>
+              <th scope="col" class="num opt" title="Reserved for all instances">CPU</th><th scope="col" class="num opt" title="Reserved for all instances">Memory</th><th scope="col" class="opt">Image</th><th scope="col" class="opt">Changed</th>
             </tr>
           </thead>
           <tbody>
@@ -160,7 +160,7 @@ function AppRow({ id, depth }: { id: string; depth: number }) {
         <span class="row"><StatusChip of={it} /><LockChips id={id} /></span>
         {isBad && it.lastFailure && <div class="hint opt">{clip(it.lastFailure.message)}</div>}
       </td>
-      {it.job && !it.job.run ? <td colSpan={2} class="muted">{it.job.nextRunAt ? `next run ${clock(it.job.nextRunAt)}` : it.status === "suspended" ? "does not run" : "runs when deployed"}</td> : (
+      {it.job && !it.job.run ? <td colSpan={2} class="muted">{it.job.nextRunAt ? `next run ${clock(it.job.nextRunAt)}` : it.status === "suspended" ? "not scheduled" : "runs when deployed"}</td> : (
         <>
           <td><HealthBar of={it.instances} /></td>
           <td class="num">{`${it.instances.running} / ${it.instances.wanted}`}</td>
@@ -168,7 +168,7 @@ function AppRow({ id, depth }: { id: string; depth: number }) {
       )}
       <td class="num opt">{figure(it.cpus * it.instances.wanted)}</td>
       <td class="num opt">{mib(it.mem * it.instances.wanted)}</td>
-      <td class="opt image"><code>{clip(it.image ?? "a command", 40)}</code>{it.runningImages && <div class="hint">running: {it.runningImages.map((image) => clip(image, 40)).join(", ")}</div>}</td>
+      <td class="opt image"><code>{clip(it.image ?? "no image", 40)}</code>{it.runningImages && <div class="hint">running: {it.runningImages.map((image) => clip(image, 40)).join(", ")}</div>}</td>
       <td class="opt muted nowrap"><Ago time={it.configuredAt} /></td>
     </tr>
   );

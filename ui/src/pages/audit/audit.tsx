@@ -15,17 +15,17 @@ export function AuditPage() {
   return (
     <>
       <Heading title="Audit">
-        <label><input type="checkbox" checked={isDenied} onChange={() => go(href("/audit", isDenied ? {} : { denied: "true" }))} /> Only what was refused</label>
+        <label><input type="checkbox" checked={isDenied} onChange={() => go(href("/audit", isDenied ? {} : { denied: "true" }))} /> Denied requests only</label>
       </Heading>
       {error && <p role="alert">{error.message}</p>}
       {value?.problems.map((it) => <p key={it} role="alert">{it}</p>)}
-      {!value ? !error && <p class="muted" aria-busy="true">Reading…</p>
-      : value.entries.length === 0 ? <Card title="Nothing yet"><p class="muted">Each request that changes something stands here, and each that was refused because of who asked.</p></Card>
+      {!value ? !error && <p class="muted" aria-busy="true">Loading…</p>
+      : value.entries.length === 0 ? <Card title="No audit entries"><p class="muted">The audit log records every request that makes a change and every request that is denied.</p></Card>
       : (
         <div class="card">
           <Scroll label="Audit">
             <table>
-              <thead><tr><th scope="col">When</th><th scope="col">Who</th><th scope="col">From</th><th scope="col">Request</th><th scope="col">Answer</th></tr></thead>
+              <thead><tr><th scope="col">Time</th><th scope="col">User</th><th scope="col">Address</th><th scope="col">Request</th><th scope="col">Status</th></tr></thead>
               <tbody>
                 {value.entries.toReversed().map((it, n) => (
                   <tr key={`${it.at} ${it.member} ${value.entries.length - n}`}>
@@ -33,7 +33,7 @@ export function AuditPage() {
                     <th scope="row">{it.user ?? "–"}</th>
                     <td>{it.address}</td>
                     <td><code>{it.method} {it.path}</code></td>
-                    <td>{it.status === 401 || it.status === 403 ? <Chip tone="bad" icon="lock">{`${it.status} refused`}</Chip> : it.status}</td>
+                    <td>{it.status === 401 || it.status === 403 ? <Chip tone="bad" icon="lock">{`${it.status} denied`}</Chip> : it.status}</td>
                   </tr>
                 ))}
               </tbody>

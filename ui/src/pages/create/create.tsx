@@ -76,15 +76,15 @@ export function CreatePage() {
           <Editor edit={edit} onEdit={change} errors={errors} isNew />
           {error && <Failure error={error} />}
           {isReviewing && wanted && (
-            <div role="region" aria-label="What will happen" class="review">
-              <h3>What will happen</h3>
+            <div role="region" aria-label="Preview" class="review">
+              <h3>Preview</h3>
               <Planned wanted={wanted} strict={strict} onError={fail} />
             </div>
           )}
-          <p><label><input type="checkbox" checked={strict} onChange={(event) => setStrict(event.currentTarget.checked)} /> Refuse fields that have no effect: one of them may be mistyped</label></p>
+          <p><label><input type="checkbox" checked={strict} onChange={(event) => setStrict(event.currentTarget.checked)} /> Reject unknown or unsupported fields</label></p>
           <div class="row buttons">
             <button type="submit" class="primary" disabled={busy || !wanted}>{busy ? "Creating…" : `Create${typeof id === "string" && id.length > 1 ? ` ${id}` : ""}`}</button>
-            <button type="button" disabled={!wanted || isReviewing} onClick={() => setReviewing(true)}>Say what will happen</button>
+            <button type="button" disabled={!wanted || isReviewing} onClick={() => setReviewing(true)}>Preview</button>
             <button type="button" disabled={!draft?.hasChanges} onClick={() => (discardDraft(NEW_APP), setNotes([]), setError(undefined), setReviewing(false))}>Discard changes</button>
           </div>
           <Cli line={cli.create()} />
@@ -118,12 +118,12 @@ function Paste({ replacesEdits, onClose, onApp }: { replacesEdits: boolean; onCl
   return (
     <Dialog title="Paste JSON or docker run" onClose={onClose} wide>
       <form onSubmit={(event) => take(event)}>
-        <label class="field-label" for="pasted"><span>An app's JSON, of Marathon or of <code>ekiden app show -o json</code>, or a line such as <code class="nowrap">docker run -p 80:8080 web:1</code></span></label>
+        <label class="field-label" for="pasted"><span>App JSON from Marathon or <code>ekiden app show -o json</code>, or a command such as <code class="nowrap">docker run -p 80:8080 web:1</code></span></label>
         <textarea id="pasted" class="prose" rows={8} autofocus spellcheck={false} value={text} aria-invalid={wrong !== ""} onInput={(event) => setText(event.currentTarget.value)} />
         {replacesEdits && <p class="caution">This replaces everything that you have entered for the new app.</p>}
         {wrong && <p class="wrong" role="alert">{wrong}</p>}
         <div class="row buttons">
-          <button type="submit" class="primary" disabled={text.trim() === ""}>Read it</button>
+          <button type="submit" class="primary" disabled={text.trim() === ""}>Import</button>
           <button type="button" onClick={onClose}>Cancel</button>
         </div>
       </form>

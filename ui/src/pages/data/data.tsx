@@ -3,6 +3,7 @@ import { ask } from "../../api/client.ts";
 import type { DataList, DataSnapshot } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
 import { mib } from "../../lib/format.ts";
+import { labelOf } from "../../lib/labels.ts";
 import { usePolled } from "../../lib/poll.ts";
 import { Ago, Card, Chip, Cli, Copy, Empty, Heading, Icon, Scroll } from "../../parts/parts.tsx";
 import { appHref, href } from "../../shell/router.ts";
@@ -20,14 +21,14 @@ export function DataPage() {
     <>
       <p class="crumb"><a href={href("/environments")}>Environments</a> /</p>
       <Heading title="Data" aside={all && all.length > 0 && `${all.length}`} />
-      {value?.unreachable?.map((it) => <div key={it.node} class="notice" role="status"><Icon name="warn" /><p>What {it.node} keeps is not known: {it.reason}.</p></div>)}
+      {value?.unreachable?.map((it) => <div key={it.node} class="notice" role="status"><Icon name="warn" /><p>Cannot list the snapshots on {it.node}: {it.reason}.</p></div>)}
       {error ? <Empty><p role="alert"><strong>{error.message}</strong></p></Empty>
-      : !all ? <p class="muted" aria-busy="true">Reading…</p>
+      : !all ? <p class="muted" aria-busy="true">Loading…</p>
       : all.length === 0 ? (
-        <Card title="No data were taken">
-          <p>What an app keeps on its node can be taken at one moment, and given to others: staging's database to the preview of a pull request, last night's to whoever looks for a fault.</p>
+        <Card title="No snapshots">
+          <p>A snapshot is a point-in-time copy of an app's persistent volumes. Use one to seed a preview with the staging database, or to debug with last night's data.</p>
           <Cli line={cli.snapshot("/staging/db", "staging-db")} />
-          <p class="muted">A preview's own database then begins with them:</p>
+          <p class="muted">To start a preview's database from the snapshot:</p>
           <Cli line={`${cli.preview("/previews/pr-1423", { base: "/staging", ttl: "72h", apps: { "pay/api": {} } })} --data db=/staging-db`} />
         </Card>
       ) : <Taken all={all} />}
@@ -38,9 +39,9 @@ export function DataPage() {
 const Taken = ({ all }: { all: DataSnapshot[] }) => (
   <>
     <div class="card">
-      <Scroll label="Data that were taken">
+      <Scroll label="Snapshots">
         <table>
-          <thead><tr><th scope="col">Snapshot</th><th scope="col">Of</th><th scope="col">Taken</th><th scope="col" class="num">Size</th><th scope="col">Status</th><th scope="col">On</th><th scope="col">An app begins with it</th></tr></thead>
+          <thead><tr><th scope="col">Snapshot</th><th scope="col">App</th><th scope="col">Created</th><th scope="col" class="num">Size</th><th scope="col">Status</th><th scope="col">Nodes</th><th scope="col">Restore command</th></tr></thead>
           <tbody>
             {all.map((it) => {
               const line = cli.begin(it.id);
@@ -50,7 +51,7 @@ const Taken = ({ all }: { all: DataSnapshot[] }) => (
                   <td class="nowrap"><a href={appHref(it.app)}>{it.app}</a></td>
                   <td class="nowrap"><Ago time={it.taken} /></td>
                   <td class="num">{mib(it.size)}</td>
-                  <td><Chip tone={TONES[it.status] ?? "mute"}>{it.status}</Chip> {it.reason}</td>
+                  <td><Chip tone={TONES[it.status] ?? "mute"}>{labelOf(it.status)}</Chip> {it.reason}</td>
                   <td>{it.nodes.join(", ") || "–"}</td>
                   <td class="nowrap">{it.status === "kept" ? <><code>{line}</code> <Copy text={line} what={`the command for ${it.id}`} /></> : "–"}</td>
                 </tr>
@@ -60,7 +61,7 @@ const Taken = ({ all }: { all: DataSnapshot[] }) => (
         </table>
       </Scroll>
     </div>
-    <p class="muted">The command replaces the data of APP, and asks first. After a successful import, the previous <a href={href("/volumes")}>volume</a> is retained.</p>
+    <p class="muted">The command asks for confirmation, then replaces the data of APP. After a successful import, the previous <a href={href("/volumes")}>volume</a> is retained.</p>
     <Cli line={cli.data()} />
   </>
 );

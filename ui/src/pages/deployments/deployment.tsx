@@ -40,7 +40,7 @@ export function DeploymentPage({ id }: { id: string }) {
     return (
       <>
         <Heading title={`Deployment ${short(id)}`} />
-        {error ? <Empty><p><strong>{error.status === 404 ? "It is not remembered." : error.message}</strong></p><p><a href={href("/deployments")}>All deployments</a></p></Empty> : <p class="muted" aria-busy="true">Reading…</p>}
+        {error ? <Empty><p><strong>{error.status === 404 ? "Deployment not found. It may have expired from the history." : error.message}</strong></p><p><a href={href("/deployments")}>All deployments</a></p></Empty> : <p class="muted" aria-busy="true">Loading…</p>}
       </>
     );
   }
@@ -50,7 +50,7 @@ export function DeploymentPage({ id }: { id: string }) {
   const kind = isRollback(it, deployments.value) ? "Rollback" : "Deployment";
   const result = RESULTS[status] ?? { tone: "mute" as const, word: it.status };
   const names = it.changes.map((change) => change.app);
-  const title = names.length === 0 ? "Deployment that changes nothing" : names.length === 1 ? `${kind} of ${names[0]}` : `${kind} of ${names.length} apps`;
+  const title = names.length === 0 ? "Deployment with no changes" : names.length === 1 ? `${kind} of ${names[0]}` : `${kind} of ${names.length} apps`;
   return (
     <>
       <p class="crumb"><a href={href("/deployments")}>Deployments</a> /</p>
@@ -59,13 +59,13 @@ export function DeploymentPage({ id }: { id: string }) {
         <Chip tone={it.paused ? "warn" : result.tone}>{it.paused ? "paused" : result.word}</Chip>
         {it.status === "running" && (
           <span class="row end">
-            <Act onClick={() => pause(it)}>{it.paused ? "Continue" : "Pause"}</Act>
+            <Act onClick={() => pause(it)}>{it.paused ? "Resume" : "Pause"}</Act>
             <DeploymentActions of={it} />
           </span>
         )}
       </div>
       <p class="lead">
-        Began {clock(it.version)}, {it.endedAt ? `ended after ${span(Date.parse(it.endedAt) - Date.parse(it.version))}` : `${ago(it.version)}`}.
+        Started {clock(it.version)}, {it.endedAt ? `finished after ${span(Date.parse(it.endedAt) - Date.parse(it.version))}` : `${ago(it.version)}`}.
         {it.by && <> {status === "superseded" ? "Superseded" : "Rolled back"} by <a href={href(`/deployment/${it.by}`)}>{short(it.by)}</a>.</>}
       </p>
       <div class="grid">
@@ -83,7 +83,7 @@ export function DeploymentPage({ id }: { id: string }) {
               {change.from && <><dt>Before</dt><dd>{clock(change.from)}</dd></>}
               {change.to && <><dt>After</dt><dd>{clock(change.to)}</dd></>}
             </dl>
-            {change.from && change.to ? <Compared app={change.app} from={change.from} to={change.to} /> : <p class="muted">{change.to ? "A new app." : "The app is deleted."}</p>}
+            {change.from && change.to ? <Compared app={change.app} from={change.from} to={change.to} /> : <p class="muted">{change.to ? "New app." : "Deleted app."}</p>}
           </Card>
         ))}
       </div>

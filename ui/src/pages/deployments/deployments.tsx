@@ -31,11 +31,11 @@ export function DeploymentsPage() {
   const [n, setN] = useState(SHOWN);
   return (
     <>
-      <Heading title="Deployments" aside={`${active.value.size} under way`} />
-      <Card title="Under way">
-        {live.length === 0 ? <Empty>Nothing changes now.</Empty> : <DeploymentTable of={live} />}
+      <Heading title="Deployments" aside={`${active.value.size} in progress`} />
+      <Card title="In progress">
+        {live.length === 0 ? <Empty>No deployments in progress.</Empty> : <DeploymentTable of={live} />}
       </Card>
-      <Card title="Before" aside={`${shown.length} of ${past.length + older.length}`}
+      <Card title="History" aside={`${shown.length} of ${past.length + older.length}`}
         actions={<>
           <label>App <input type="search" data-filter size={14} value={text} spellcheck={false} onInput={(event) => setParameters({ app: event.currentTarget.value })} /></label>
           <label>Result <select value={wanted} onChange={(event) => setParameters({ result: event.currentTarget.value })}>
@@ -43,9 +43,9 @@ export function DeploymentsPage() {
             {Object.entries(RESULTS).filter(([it]) => it !== "running").map(([it, { word }]) => <option key={it} value={it}>{word}</option>)}
           </select></label>
         </>}>
-        {shown.length === 0 ? <Empty>{past.length === 0 ? "Nothing was changed yet." : "None passes this filter."}</Empty> : <DeploymentTable of={shown.slice(0, n)} />}
+        {shown.length === 0 ? <Empty>{past.length === 0 ? "No deployments yet." : "No deployments match the filter."}</Empty> : <DeploymentTable of={shown.slice(0, n)} />}
         {past.length > 0 && !(isEnd && shown.length <= n) && (
-          <p><button type="button" onClick={() => (setN(n + SHOWN), shown.length <= n + SHOWN && void more())}>Older ones</button></p>
+          <p><button type="button" onClick={() => (setN(n + SHOWN), shown.length <= n + SHOWN && void more())}>Load older deployments</button></p>
         )}
         <Cli line={cli.deployments()} />
       </Card>

@@ -14,7 +14,7 @@ export function DeploymentTable({ of, app }: { of: Deployment[]; app?: string })
   return (
     <Scroll label="Deployments">
       <table>
-        <thead><tr><th scope="col">Began</th><th scope="col">Result</th><th scope="col">Changes</th><th scope="col" class="num">Took</th><td /></tr></thead>
+        <thead><tr><th scope="col">Started</th><th scope="col">Result</th><th scope="col">Changes</th><th scope="col" class="num">Duration</th><td /></tr></thead>
         <tbody>
           {of.map((it) => {
             const status = displayStatus(it, all, app);
@@ -28,7 +28,7 @@ export function DeploymentTable({ of, app }: { of: Deployment[]; app?: string })
                 <td><Chip tone={result.tone}>{result.word}</Chip>{isUndone && <div class="hint">then rolled back</div>}</td>
                 <td class="changes">
                   {shown.map((change) => <div key={change.app}>{undoes && change.from && change.to ? "roll back" : DONE[change.action] ?? change.action} <a href={appHref(change.app)}>{change.app}</a></div>)}
-                  {it.changes.length === 0 && <span class="muted">nothing: all was as it was asked for</span>}
+                  {it.changes.length === 0 && <span class="muted">no changes</span>}
                   {!app && it.changes.length > 3 && <span class="muted">and {count(it.changes.length - 3, "app")} more</span>}
                   {(it.status === "failed" || it.status === "running") && it.waiting[0] && <div class="hint">{waits(it, it.waiting[0])}</div>}
                 </td>

@@ -18,8 +18,8 @@ export function EnvironmentPage({ path }: { path: string }) {
     <>
       <Heading title={path} />
       {error || environments.value
-        ? <Empty><p><strong>{error?.message ?? `There is no environment ${path}.`}</strong> {!error && "It has ended, or never was."}</p><p><a href={href("/environments")}>All environments</a></p></Empty>
-        : <p class="muted" aria-busy="true">Reading…</p>}
+        ? <Empty><p><strong>{error?.message ?? `Environment ${path} not found.`}</strong> {!error && "It may have expired or been deleted."}</p><p><a href={href("/environments")}>All environments</a></p></Empty>
+        : <p class="muted" aria-busy="true">Loading…</p>}
     </>
   );
   const { apps, base } = it;
@@ -28,22 +28,21 @@ export function EnvironmentPage({ path }: { path: string }) {
       <p class="crumb"><a href={href("/environments")}>Environments</a> /</p>
       <Heading title={path}>
         <Act onClick={() => extend(it)}>Extend</Act>
-        {apps.length > 0 && <Act onClick={() => rest(it)}>{it.asleep ? "Wake" : "Sleep"}</Act>}
+        {apps.length > 0 && <Act onClick={() => rest(it)}>{it.asleep ? "Resume" : "Suspend"}</Act>}
         {base && <Act onClick={() => swap(it)}>Add apps</Act>}
-        <Act class="danger" onClick={() => end(it)}>End</Act>
+        <Act class="danger" onClick={() => end(it)}>Delete</Act>
       </Heading>
       <p class="lead">
-        {base && <>{count(apps.length, "app")} here, and all others are those of <a href={href("/apps", { filter: `group:${base}` })}>{base}</a>. </>}
-        It is {lasts(it)}.
-        {it.asleep ? " It sleeps: its apps run nothing until somebody wakes them."
-          : it.sleepsAt && ` It sleeps in ${span(Date.parse(it.sleepsAt) - now.value)}, unless something is changed before.`}
+        {base && <>Runs {count(apps.length, "app")}; the rest come from <a href={href("/apps", { filter: `group:${base}` })}>{base}</a>. </>}{lasts(it)}.
+        {it.asleep ? " Suspended: its apps have no instances until you resume it."
+          : it.sleepsAt && ` Suspends in ${span(Date.parse(it.sleepsAt) - now.value)} unless it is changed.`}
       </p>
-      <p class="muted">Made by {it.owner} {ago(it.since)}. <Link of={it} /></p>
+      <p class="muted">Created by {it.owner} {ago(it.since)}. <Link of={it} /></p>
       <Card title="Apps" aside={`${apps.length}`}>
-        {apps.length === 0 ? <Empty>None is in it yet: what is deployed into it goes with it.</Empty> : (
+        {apps.length === 0 ? <Empty>No apps yet. Apps that you deploy here are deleted with the environment.</Empty> : (
           <Scroll label={`Apps of ${path}`}>
             <table>
-              <thead><tr><th scope="col">App</th><th scope="col">Status</th><th scope="col">Image</th><th scope="col">Where it answers</th><td /></tr></thead>
+              <thead><tr><th scope="col">App</th><th scope="col">Status</th><th scope="col">Image</th><th scope="col">Endpoints</th><td /></tr></thead>
               <tbody>{apps.map((app) => <Row key={app.id} of={it} app={app} />)}</tbody>
             </table>
           </Scroll>
@@ -67,7 +66,7 @@ function Row({ of, app: { id, status, image, services, addresses } }: { of: Envi
         {addresses.map((it) => <div key={it}><a href={`http://${it}/`} target="_blank" rel="noreferrer noopener"><code>{it}</code></a></div>)}
         {services.map((it) => <div key={it}><code>{it}</code> <Copy text={it} what={it} /></div>)}
       </td>
-      <td>{first && summary(first) && <Act class="small" aria-label={`Swap the image of ${name}`} onClick={() => swap(of, name, image)}>Swap</Act>}</td>
+      <td>{first && summary(first) && <Act class="small" aria-label={`Change image of ${name}`} onClick={() => swap(of, name, image)}>Change image</Act>}</td>
     </tr>
   );
 }

@@ -22,30 +22,30 @@ export function EnvironmentsPage() {
         <Act class="primary" onClick={preview}>New preview…</Act>
       </Heading>
       {error ? <Empty><p role="alert"><strong>{error.message}</strong></p></Empty>
-      : !all ? <p class="muted" aria-busy="true">Reading…</p>
+      : !all ? <p class="muted" aria-busy="true">Loading…</p>
       : all.length === 0 ? (
-        <Card title="There are no environments">
-          <p>A preview runs what a pull request changes, and leaves all else to an environment that is there: of twenty apps of staging one is new, and nineteen are staging's.</p>
-          <p class="muted">It ends by itself, and nothing of it is left. A CI job makes one for each pull request:</p>
+        <Card title="No environments">
+          <p>A preview runs only the apps that a pull request changes. The other apps come from a base environment, such as staging.</p>
+          <p class="muted">Previews are deleted automatically when they expire. A CI job can create one for each pull request:</p>
           <Cli line={EXAMPLE} />
         </Card>
       ) : (
         <div class="card">
           <Scroll label="Environments">
             <table>
-              <thead><tr><th scope="col">Environment</th><th scope="col">Apps</th><th scope="col">Base</th><th scope="col">Who</th><th scope="col">Until</th><th scope="col">More</th><td /></tr></thead>
+              <thead><tr><th scope="col">Environment</th><th scope="col">Apps</th><th scope="col">Base</th><th scope="col">Owner</th><th scope="col">Expires</th><th scope="col">Link</th><td /></tr></thead>
               <tbody>
                 {all.map((it) => (
                   <tr key={it.path}>
                     <th scope="row" class="nowrap"><a href={environmentHref(it.path)}>{it.path}</a></th>
-                    <td>{it.asleep ? <Chip tone="mute">asleep</Chip> : <Words of={it} />}</td>
+                    <td>{it.asleep ? <Chip tone="mute">suspended</Chip> : <Words of={it} />}</td>
                     <td>{it.base ?? "–"}</td>
                     <td>{it.owner}</td>
                     <td>{ends(it)}</td>
                     <td><Link of={it} /></td>
                     <td class="nowrap">
                       <Act class="small" aria-label={`Extend ${it.path}`} onClick={() => extend(it)}>Extend</Act>{" "}
-                      <Act class="small danger" aria-label={`End ${it.path}`} onClick={() => end(it)}>End</Act>
+                      <Act class="small danger" aria-label={`Delete ${it.path}`} onClick={() => end(it)}>Delete</Act>
                     </td>
                   </tr>
                 ))}

@@ -5,6 +5,7 @@ import { stream } from "../../api/sse.ts";
 import type { ClusterEvent } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
 import { clock } from "../../lib/format.ts";
+import { eventLabel } from "../../lib/labels.ts";
 import { Card, Cli, Empty, Heading } from "../../parts/parts.tsx";
 import { appHref, parameter, setParameters } from "../../shell/router.ts";
 
@@ -66,24 +67,24 @@ export function EventsPage() {
     <>
       <Heading title="Events" aside={shown.length === all.length ? `${all.length}` : `${shown.length} of ${all.length}`}>
         <label>Filter <input type="search" data-filter size={16} value={parameter("filter")} placeholder="/pay/api failed" spellcheck={false} onInput={(event) => setParameters({ filter: event.currentTarget.value })} /></label>
-        <label>Type <select value={kind} onChange={(event) => setParameters({ type: event.currentTarget.value })}><option value="">all</option>{kinds.map((it) => <option key={it} value={it}>{it}</option>)}</select></label>
+        <label>Type <select value={kind} onChange={(event) => setParameters({ type: event.currentTarget.value })}><option value="">all</option>{kinds.map((it) => <option key={it} value={it}>{eventLabel(it)}</option>)}</select></label>
         <button type="button" aria-pressed={!isHeld} onClick={() => setParameters({ follow: isHeld ? "" : "off" })}>Follow</button>
       </Heading>
-      {held && lines.length > held.length && <p class="muted" role="status">{lines.length - held.length} new since it was held.</p>}
+      {held && lines.length > held.length && <p class="muted" role="status">Paused. New events: {lines.length - held.length}</p>}
       <Card title="Newest first">
-        {shown.length === 0 ? <Empty>{isReading ? <span aria-busy="true">Reading…</span> : all.length === 0 ? "Nothing is remembered." : "None passes this filter."}</Empty> : (
+        {shown.length === 0 ? <Empty>{isReading ? <span aria-busy="true">Loading…</span> : all.length === 0 ? "No events." : "No events match the filter."}</Empty> : (
           <ol class="log" tabIndex={0} aria-label="Events, newest first">
             {shown.slice(0, SHOWN).map((it) => (
               <li key={it.id}>
                 <time dateTime={it.at}>{clock(it.at)}</time>
-                <span class={BAD.test(it.type) || it.message.startsWith("failed") ? "bad" : "kind"}>{it.type.replace("-", " ")}</span>
+                <span class={BAD.test(it.type) || it.message.startsWith("failed") ? "bad" : "kind"}>{eventLabel(it.type)}</span>
                 {it.app && (it.type.startsWith("lock-") ? <span>{it.app}</span> : <a href={appHref(it.app)}>{it.app}</a>)}
                 <span class="said">{[it.message, it.node && `on ${it.node}`, it.by && `by ${it.by}`].filter(Boolean).join(", ")}</span>
               </li>
             ))}
           </ol>
         )}
-        {shown.length > SHOWN && <p class="muted">and {shown.length - SHOWN} older ones: a filter shows them.</p>}
+        {shown.length > SHOWN && <p class="muted">Older events not shown: {shown.length - SHOWN}. Use the filter to find them.</p>}
         <Cli line={cli.events()} />
       </Card>
     </>
@@ -91,4 +92,4 @@ export function EventsPage() {
 }
 
 /** All that a filter looks in. */
-const said = (it: Line): string => [it.type, it.app, it.instance, it.node, it.message, it.by].filter(Boolean).join(" ");
+const said = (it: Line): string => [it.type, eventLabel(it.type), it.app, it.instance, it.node, it.message, it.by].filter(Boolean).join(" ");

@@ -13,16 +13,16 @@ export function LocksPage() {
       <Heading title="Locks" aside={all && all.length > 0 && `${all.length}`}>
         <Act class="primary" onClick={() => lock()}>Lock…</Act>
       </Heading>
-      {!all ? <p class="muted" aria-busy="true">Reading…</p>
+      {!all ? <p class="muted" aria-busy="true">Loading…</p>
       : all.length === 0 ? (
-        <Card title="Nothing is locked or pinned">
-          <p class="muted">A lock keeps others from changing an app or a group, for a load test or a release, and ends by itself. A rollback pins an app to what it went back to, until somebody unpins it.</p>
+        <Card title="No locks or pins">
+          <p class="muted">A lock stops other users from changing an app or a group until it expires, for example during a load test or a release. A rollback pins an app to the restored version until you unpin it.</p>
         </Card>
       ) : (
         <div class="card">
           <Scroll label="Locks">
             <table>
-              <thead><tr><th scope="col">What</th><th scope="col">How</th><th scope="col">Who</th><th scope="col">Since</th><th scope="col">Until</th><th scope="col">Why</th><td /></tr></thead>
+              <thead><tr><th scope="col">Path</th><th scope="col">Type</th><th scope="col">Owner</th><th scope="col">Created</th><th scope="col">Expires</th><th scope="col">Reason</th><td /></tr></thead>
               <tbody>
                 {all.map((it) => (
                   <tr key={it.id}>
@@ -30,7 +30,7 @@ export function LocksPage() {
                     <td><Chip tone="warn" icon="lock">{it.kind === "pin" ? "Pinned" : "Locked"}</Chip>{it.version && <div class="hint">version {clock(it.version)}</div>}</td>
                     <td>{it.owner}</td>
                     <td class="nowrap"><Ago time={it.since} /></td>
-                    <td class="nowrap">{it.until ? `${clock(it.until)}, in ${span(Date.parse(it.until) - now.value)}` : "somebody unpins it"}</td>
+                    <td class="nowrap">{it.until ? `${clock(it.until)}, in ${span(Date.parse(it.until) - now.value)}` : "when unpinned"}</td>
                     <td>{it.reason} <Link of={it} /></td>
                     <td><Act class="small" aria-label={`${it.kind === "pin" ? "Unpin" : "Unlock"} ${it.path}`} onClick={() => unlock(it)}>{it.kind === "pin" ? "Unpin" : "Unlock"}</Act></td>
                   </tr>

@@ -24,13 +24,13 @@ export const adopt = (of: Orphan[]): void => open(() => (
 function Outlook({ of }: { of: Orphan[] }) {
   const { value, error } = usePolled(`adoption ${of.map((it) => it.id).join(" ")}`, () => ask<Adoption>("GET", path(of)), false);
   if (error) return <p role="alert">{error.message}</p>;
-  if (!value) return <p class="muted" aria-busy="true">Asking their agents what they are…</p>;
+  if (!value) return <p class="muted" aria-busy="true">Inspecting the containers…</p>;
   return (
     <>
-      <p>They run on as they are, and the cluster looks after them again.</p>
-      <Scroll label="What becomes of their apps">
+      <p>The containers keep running, and the cluster manages them again.</p>
+      <Scroll label="Affected apps">
         <table>
-          <thead><tr><th scope="col">App</th><th scope="col">Then</th></tr></thead>
+          <thead><tr><th scope="col">App</th><th scope="col">Result</th></tr></thead>
           <tbody>
             {value.apps.map((it) => <tr key={it.id}><th scope="row">{it.id}</th><td>{it.refused ? <><strong>Cannot be adopted</strong>: {it.refused.detail}</> : becomes(it)}</td></tr>)}
             {value.left.map((it) => <tr key={it.node + it.id}><th scope="row">{it.app}</th><td><strong>{short(it.id)} stays an orphan</strong>: {it.why}</td></tr>)}
@@ -43,7 +43,7 @@ function Outlook({ of }: { of: Orphan[] }) {
 
 const becomes = (it: AdoptedApp): string =>
   [
-    `${it.returns ? "comes back" : "goes on"} as ${it.image} with ${count(it.instances, "instance")}`,
-    ...(it.started > 0 ? [`${it.started} of them new`] : []),
-    ...(it.stopped > 0 ? [`${count(it.stopped, "instance")} that took their places stopped`] : []),
+    `${it.returns ? "is re-created" : "continues"} with image ${it.image} and ${count(it.instances, "instance")}`,
+    ...(it.started > 0 ? [`including ${it.started} new`] : []),
+    ...(it.stopped > 0 ? [`stopping ${count(it.stopped, "replacement instance")}`] : []),
   ].join(", ");

@@ -16,16 +16,16 @@ const path = (name: string): string => `/v3/nodes/${encodeURIComponent(name)}`;
 /** The buttons of a node's page. */
 export const NodeActions = ({ of }: { of: Node }) => (
   <span class="end">
-    {of.cordon && <Act needs="operator" onClick={() => uncordon(of)}>Open</Act>}
+    {of.cordon && <Act needs="operator" onClick={() => uncordon(of)}>Uncordon</Act>}
     {!of.cordon && <Act needs="operator" onClick={() => open(() => <Close of={of} drain={false} />)}>Cordon</Act>}
     {!of.cordon?.drain && of.status !== "lost" && <Act needs="operator" onClick={() => open(() => <Close of={of} drain />)}>Drain</Act>}
-    {of.status === "lost" && <Act needs="operator" class="danger" onClick={() => forget(of)}>Forget</Act>}
+    {of.status === "lost" && <Act needs="operator" class="danger" onClick={() => forget(of)}>Remove</Act>}
   </span>
 );
 
 const uncordon = ({ name }: Node): void => open(() => (
-  <Ask title={`Open ${name}`} verb="Open" line={() => cli.uncordon(name)} run={async () => void await ask("DELETE", `${path(name)}/cordon`)}>
-    <p>It takes new instances again. What has left it does not come back by itself.</p>
+  <Ask title={`Uncordon ${name}`} verb="Uncordon" line={() => cli.uncordon(name)} run={async () => void await ask("DELETE", `${path(name)}/cordon`)}>
+    <p>The node accepts new instances again. Instances that were moved away do not return automatically.</p>
   </Ask>
 ));
 
@@ -34,8 +34,8 @@ const forget = ({ name }: Node): void => open(() => <Forget name={name} />);
 function Forget({ name }: { name: string }) {
   const [typed, setTyped] = useState("");
   return (
-    <Ask title={`Forget ${name}`} verb="Forget" danger ready={typed === name} line={() => `ekiden node forget ${name}`} run={async () => void (await ask("DELETE", path(name)), go(href("/nodes")))}>
-      <p>For a machine that never comes back. Its agent is let in no more; a new one of that name has to be invited.</p>
+    <Ask title={`Remove ${name}`} verb="Remove" danger ready={typed === name} line={() => `ekiden node remove ${name}`} run={async () => void (await ask("DELETE", path(name)), go(href("/nodes")))}>
+      <p>Remove a node only if it is permanently gone. Its agent can no longer connect, and a new node with this name needs a join token.</p>
       <p>Any persistent volumes on it are lost, and their apps start elsewhere with empty ones.</p>
       <DestroyedVolumes filter={{ node: name }} />
       <Typed name={name} typed={typed} onTyped={setTyped} />
@@ -45,8 +45,8 @@ function Forget({ name }: { name: string }) {
 
 /** Nodes that are silent together are lost indeed. */
 export const force = (names: string[]): void => open(() => (
-  <Ask title={`Give up ${count(names.length, "node")}`} verb="Give up" danger line={() => "ekiden breaker force"} run={async () => void await ask("POST", "/v3/breaker/force")}>
-    <p>Only if you know that they are off: {names.join(", ")}. What ran there is started elsewhere, as far as there is room; if it was the network, it runs twice until that is mended.</p>
+  <Ask title={`Mark ${count(names.length, "node")} as lost`} verb="Mark as lost" danger line={() => "ekiden breaker force"} run={async () => void await ask("POST", "/v3/breaker/force")}>
+    <p>Continue only if you know that these nodes are down: {names.join(", ")}. Their instances are replaced on other nodes as capacity allows. If the cause is a network partition, duplicates run until it heals.</p>
   </Ask>
 ));
 
@@ -62,9 +62,9 @@ function Close({ of, drain }: { of: Node; drain: boolean }) {
       line={() => (drain ? cli.drain : cli.cordon)(of.name, reason, lasts)}
       run={async () => void await ask("PUT", `${path(of.name)}/cordon`, body)}
     >
-      {drain ? <Forecast of={of} /> : <p>It takes no new instances then; {count(of.nInstances, "instance")} on it {of.nInstances === 1 ? "stays" : "stay"}.</p>}
-      <p><label>Why <TextInput name="reason" autofocus value={reason} onValue={setReason} /></label></p>
-      <p><label>Open it again after <TextInput name="for" size={8} placeholder="2h" value={lasts} onValue={setLasts} /></label></p>
+      {drain ? <Forecast of={of} /> : <p>The node stops accepting new instances. Its {count(of.nInstances, "instance")} {of.nInstances === 1 ? "keeps" : "keep"} running.</p>}
+      <p><label>Reason <TextInput name="reason" autofocus value={reason} onValue={setReason} /></label></p>
+      <p><label>Uncordon after <TextInput name="for" size={8} placeholder="2h" value={lasts} onValue={setLasts} /></label></p>
     </Ask>
   );
 }
@@ -73,14 +73,14 @@ function Close({ of, drain }: { of: Node; drain: boolean }) {
 function Forecast({ of }: { of: Node }) {
   const { value, error } = usePolled(`drain ${of.name}`, () => ask<Drain>("GET", `${path(of.name)}/drain`), false);
   if (error) return <p role="alert">{error.message}</p>;
-  if (!value) return <p class="muted" aria-busy="true">Playing it on a copy of the cluster…</p>;
-  return value.moves.length + value.stays.length === 0 ? <p>Nothing is on it that would have to move.</p> : <Moves of={value} />;
+  if (!value) return <p class="muted" aria-busy="true">Running a dry run…</p>;
+  return value.moves.length + value.stays.length === 0 ? <p>No instances need to move.</p> : <Moves of={value} />;
 }
 
 const Moves = ({ of }: { of: Drain }) => (
-  <Scroll label="What becomes of its instances">
+  <Scroll label="Instance moves">
     <table>
-      <thead><tr><th scope="col">App</th><th scope="col">Goes to</th></tr></thead>
+      <thead><tr><th scope="col">App</th><th scope="col">Destination</th></tr></thead>
       <tbody>
         {of.moves.map((it) => (
           <tr key={it.app}><th scope="row"><a href={appHref(it.app)}>{it.app}</a></th><td>{Object.entries(it.to).map(([node, n]) => (n === 1 ? node : `${node} (${n})`)).join(", ")}</td></tr>
@@ -88,7 +88,7 @@ const Moves = ({ of }: { of: Drain }) => (
         {of.stays.map((it) => (
           <tr key={`${it.app} stays`}>
             <th scope="row"><a href={appHref(it.app)}>{it.app}</a></th>
-            <td><strong>{count(it.instances, "instance")} cannot move</strong>: {it.why}{it.suggestions?.[0] && <div class="hint">It could with {it.suggestions[0].what}.</div>}</td>
+            <td><strong>{count(it.instances, "instance")} cannot move</strong>: {it.why}{it.suggestions?.[0] && <div class="hint">Suggested change: {it.suggestions[0].what}.</div>}</td>
           </tr>
         ))}
       </tbody>
@@ -100,8 +100,8 @@ const Moves = ({ of }: { of: Drain }) => (
 export function Draining({ of }: { of: Node }) {
   const { value } = usePolled(`drain ${of.name} ${of.nInstances}`, () => ask<Drain>("GET", `${path(of.name)}/drain`), false);
   return (
-    <Card title="It is being drained" aside={`${count(of.nInstances, "instance")} left`}>
-      {of.nInstances === 0 ? <Empty>It is empty.</Empty> : value && <Moves of={value} />}
+    <Card title="Drain in progress" aside={`${count(of.nInstances, "instance")} left`}>
+      {of.nInstances === 0 ? <Empty>No instances remain.</Empty> : value && <Moves of={value} />}
     </Card>
   );
 }

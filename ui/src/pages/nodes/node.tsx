@@ -4,6 +4,7 @@ import { nodes } from "../../api/store.ts";
 import type { Node } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
 import { clock, count, figure, mib, short } from "../../lib/format.ts";
+import { labelOf } from "../../lib/labels.ts";
 import { usePolled } from "../../lib/poll.ts";
 import { Charts } from "../../parts/charts.tsx";
 import { Ago, Card, Chip, Cli, Empty, Heading, Scroll } from "../../parts/parts.tsx";
@@ -18,7 +19,7 @@ export function NodePage({ name }: { name: string }) {
   if (!it) return (
     <>
       <Heading title={name} />
-      {error ? <Empty><p><strong>{error.status === 404 ? `There is no node ${name}.` : error.message}</strong></p><p><a href={href("/nodes")}>All nodes</a></p></Empty> : <p class="muted" aria-busy="true">Reading…</p>}
+      {error ? <Empty><p><strong>{error.status === 404 ? `Node ${name} not found.` : error.message}</strong></p><p><a href={href("/nodes")}>All nodes</a></p></Empty> : <p class="muted" aria-busy="true">Loading…</p>}
     </>
   );
   const tasks = it.tasks ?? [];
@@ -27,23 +28,23 @@ export function NodePage({ name }: { name: string }) {
       <p class="crumb"><a href={href("/nodes")}>Nodes</a> /</p>
       <div class="row head-row"><Heading title={name} /><NodeChip of={it} /><NodeActions of={it} /></div>
       <p class="lead">
-        {it.status === "lost" ? `Its agent has been silent${it.lostSince ? ` since ${clock(it.lostSince)}` : ""}; its containers may still run.`
-        : it.cordon ? `It ${it.reason}${it.cordon.until ? `, until ${clock(it.cordon.until)}` : ""}.`
+        {it.status === "lost" ? `The agent has been unresponsive${it.lostSince ? ` since ${clock(it.lostSince)}` : ""}. Its containers may still be running.`
+        : it.cordon ? `This node ${it.reason}${it.cordon.until ? `, until ${clock(it.cordon.until)}` : ""}.`
         : it.reason ? `Degraded: ${it.reason}.`
         : `${count(it.nInstances, "instance")}; ${figure(it.capacity.cpus - it.used.cpus)} CPU and ${mib(it.capacity.mem - it.used.mem)} of memory are free.`}
       </p>
       {it.cordon?.drain && <Draining of={it} />}
       {(it.conditions ?? []).length > 0 && (
-        <Card title="What is wrong">
-          <dl class="kv">{it.conditions!.map((of) => [<dt key={of.name}>{of.name}</dt>, <dd key={`${of.name}.`}>{of.message}{of.since && <> <span class="muted">since {clock(of.since)}</span></>}</dd>])}</dl>
+        <Card title="Conditions">
+          <dl class="kv">{it.conditions!.map((of) => [<dt key={of.name}>{labelOf(of.name)}</dt>, <dd key={`${of.name}.`}>{of.message}{of.since && <> <span class="muted">since {clock(of.since)}</span></>}</dd>])}</dl>
         </Card>
       )}
       <div class="two">
         <Card title="Instances" aside={String(tasks.length)}>
-          {tasks.length === 0 ? <Empty>None is here.</Empty> : (
+          {tasks.length === 0 ? <Empty>No instances.</Empty> : (
             <Scroll label={`Instances on ${name}`}>
               <table>
-                <thead><tr><th scope="col">App</th><th scope="col">Instance</th><th scope="col">State</th><th scope="col" class="num">Ports</th><th scope="col">Since</th></tr></thead>
+                <thead><tr><th scope="col">App</th><th scope="col">Instance</th><th scope="col">State</th><th scope="col" class="num">Ports</th><th scope="col">Started</th></tr></thead>
                 <tbody>
                   {tasks.map((task) => {
                     const { tone, word } = taskState(task, task.healthCheckResults !== undefined);
@@ -63,13 +64,13 @@ export function NodePage({ name }: { name: string }) {
           )}
         </Card>
         <div class="col">
-          <Card title="What is kept"><Meters of={it} />
+          <Card title="Reserved"><Meters of={it} />
             <dl class="kv">
               <dt>Disk</dt><dd>{mib(it.used.disk)} of {mib(it.capacity.disk)}</dd>
               <dt>Host ports</dt><dd>{it.usedPorts} of {it.ports.first}–{it.ports.last}</dd>
             </dl>
           </Card>
-          <Card title="What it is">
+          <Card title="Details">
             <dl class="kv">
               <dt>Address</dt><dd><code>{it.address}</code></dd>
               {Object.entries(it.versions).map(([key, text]) => [<dt key={key}>{key}</dt>, <dd key={`${key}.`}>{text}</dd>])}

@@ -5,6 +5,7 @@ import { appsChanged, nodes } from "../../api/store.ts";
 import type { Breaker, Node, NodeList, Orphan, OrphanList, Task, TaskList } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
 import { ago, clock, count, figure, mib, short } from "../../lib/format.ts";
+import { labelOf } from "../../lib/labels.ts";
 import { usePolled } from "../../lib/poll.ts";
 import { removeOrphan } from "../../parts/actions.tsx";
 import { Act, Bar, Card, Chip, Cli, Empty, Heading, Scroll } from "../../parts/parts.tsx";
@@ -16,7 +17,7 @@ import { RebalanceButton } from "./rebalance.tsx";
 
 const TONES: Record<string, Tone> = { ready: "ok", cordoned: "wait", draining: "warn", degraded: "warn", silent: "bad", lost: "bad" };
 
-export const NodeChip = ({ of }: { of: Node }) => <Chip tone={TONES[of.status] ?? "mute"}>{of.status}{of.lostSince ? ` ${ago(of.lostSince)}` : ""}</Chip>;
+export const NodeChip = ({ of }: { of: Node }) => <Chip tone={TONES[of.status] ?? "mute"}>{labelOf(of.status)}{of.lostSince ? ` ${ago(of.lostSince)}` : ""}</Chip>;
 
 /** The app whose instances are shown together. */
 const marked = signal("");
@@ -40,8 +41,8 @@ export function NodesPage() {
         </span>
       </Heading>
       {breaker?.open && <Silent of={breaker} />}
-      {!all ? <p class="muted" aria-busy="true">Reading…</p>
-      : all.length === 0 ? <Card title="There is no node yet"><p>An agent on each machine joins it: <code>ekiden agent --config agent.toml</code>.</p></Card>
+      {!all ? <p class="muted" aria-busy="true">Loading…</p>
+      : all.length === 0 ? <Card title="No nodes yet"><p>To add a node, run an agent on it: <code>ekiden agent --config agent.toml</code>.</p></Card>
       : isTable ? <NodeTable of={all} />
       : <ul class="nodes" aria-label="Nodes">{all.map((it) => <NodeCard key={it.name} of={it} tasks={byNode.get(it.name) ?? []} />)}</ul>}
       {(orphans.value?.orphans.length ?? 0) > 0 && <Orphans of={orphans.value!.orphans} />}
@@ -52,9 +53,9 @@ export function NodesPage() {
 
 /** So many are silent that none is given up. */
 const Silent = ({ of }: { of: Breaker }) => (
-  <Card title={`${of.silent!.length} of ${of.nNodes} nodes are silent`} aside={`since ${clock(of.since!)}`}>
-    <p role="alert">None of them is given up, and {count(of.nInstances, "instance")} there {of.nInstances === 1 ? "is" : "are"} not replaced: it may be the network. Silent: {of.silent!.join(", ")}.</p>
-    <p><Act needs="admin" class="danger" onClick={() => force(of.silent!)}>They are off…</Act></p>
+  <Card title={`${of.silent!.length} of ${of.nNodes} nodes are unresponsive`} aside={`since ${clock(of.since!)}`}>
+    <p role="alert">The node-loss circuit breaker is open because this may be a network failure. The nodes are not marked as lost, and their {count(of.nInstances, "instance")} {of.nInstances === 1 ? "is" : "are"} not replaced. Unresponsive: {of.silent!.join(", ")}.</p>
+    <p><Act needs="admin" class="danger" onClick={() => force(of.silent!)}>Mark as lost…</Act></p>
     <Cli line={cli.breaker()} />
   </Card>
 );
@@ -65,12 +66,12 @@ function NodeCard({ of, tasks }: { of: Node; tasks: Task[] }) {
       <div class="row"><a class="name" href={href(`/node/${encodeURIComponent(of.name)}`)}>{of.name}</a><span class="end"><NodeChip of={of} /></span></div>
       <Meters of={of} />
       {of.reason && <p class="hint">{of.reason}</p>}
-      <span class="muted">{count(of.nInstances, "instance")}{(of.orphans ?? []).length > 0 ? `, ${count(of.orphans!.length, "orphan")}` : ""}{of.attributes["profile"] && ` on a machine of kind ${of.attributes["profile"]}`}</span>
+      <span class="muted">{count(of.nInstances, "instance")}{(of.orphans ?? []).length > 0 ? `, ${count(of.orphans!.length, "orphan")}` : ""}{of.attributes["profile"] && `, profile ${of.attributes["profile"]}`}</span>
       {tasks.length > 0 && (
         <ul class="dots" aria-label={`Instances on ${of.name}`}>
           {tasks.map((it) => {
-            const state = it.state === "TASK_RUNNING" ? ((it.healthCheckResults ?? []).some((result) => !result.alive) ? "unhealthy" : "running") : it.state === "TASK_UNREACHABLE" ? "lost" : "starting or ending";
-            const tone = state === "running" ? "ok" : state === "starting or ending" ? "info" : "bad";
+            const state = it.state === "TASK_RUNNING" ? ((it.healthCheckResults ?? []).some((result) => !result.alive) ? "unhealthy" : "running") : it.state === "TASK_UNREACHABLE" ? "lost" : "starting or stopping";
+            const tone = state === "running" ? "ok" : state === "starting or stopping" ? "info" : "bad";
             return (
               <li key={it.id}>
                 <a href={appHref(it.appId, "instances")} class={`${tone} ${marked.value === it.appId ? "sibling" : ""}`} title={`${it.appId}: ${state}`} aria-label={`${it.appId}: ${state}`}
@@ -87,9 +88,9 @@ function NodeCard({ of, tasks }: { of: Node; tasks: Task[] }) {
 /** What is kept of what there is. */
 export const Meters = ({ of }: { of: Node }) => (
   <div class="meter">
-    <span>CPU</span><Bar used={of.used.cpus} of={of.capacity.cpus} label={`CPU: ${figure(of.used.cpus)} of ${figure(of.capacity.cpus)} kept`} />
+    <span>CPU</span><Bar used={of.used.cpus} of={of.capacity.cpus} label={`CPU: ${figure(of.used.cpus)} of ${figure(of.capacity.cpus)} reserved`} />
     <span class="num">{figure(of.used.cpus)} of {figure(of.capacity.cpus)}</span>
-    <span>Memory</span><Bar used={of.used.mem} of={of.capacity.mem} label={`Memory: ${mib(of.used.mem)} of ${mib(of.capacity.mem)} kept`} />
+    <span>Memory</span><Bar used={of.used.mem} of={of.capacity.mem} label={`Memory: ${mib(of.used.mem)} of ${mib(of.capacity.mem)} reserved`} />
     <span class="num">{mib(of.used.mem)} of {mib(of.capacity.mem)}</span>
   </div>
 );
@@ -98,7 +99,7 @@ const NodeTable = ({ of }: { of: Node[] }) => (
   <div class="card">
     <Scroll label="Nodes">
       <table>
-        <thead><tr><th scope="col">Node</th><th scope="col">Status</th><th scope="col">Address</th><th scope="col" class="num">Instances</th><th scope="col" class="num">CPU kept</th><th scope="col" class="num">Memory kept</th><th scope="col" class="num">Disk kept</th><th scope="col" class="num">Ports</th><th scope="col">Versions</th></tr></thead>
+        <thead><tr><th scope="col">Node</th><th scope="col">Status</th><th scope="col">Address</th><th scope="col" class="num">Instances</th><th scope="col" class="num">Reserved CPU</th><th scope="col" class="num">Reserved memory</th><th scope="col" class="num">Reserved disk</th><th scope="col" class="num">Ports</th><th scope="col">Versions</th></tr></thead>
         <tbody>
           {of.map((it) => (
             <tr key={it.name}>
@@ -121,17 +122,17 @@ const NodeTable = ({ of }: { of: Node[] }) => (
 
 /** Containers that nobody speaks of. */
 export const Orphans = ({ of }: { of: Orphan[] }) => (
-  <Card title="Orphans" aside="containers that no assignment covers any more; they are left as they are">
-    {of.length === 0 ? <Empty>None.</Empty> : (
+  <Card title="Orphans" aside="containers that the cluster no longer manages; they are not stopped automatically">
+    {of.length === 0 ? <Empty>No orphans.</Empty> : (
       <Scroll label="Orphans">
         <table>
-          <thead><tr><th scope="col">Container</th><th scope="col">Node</th><th scope="col">App</th><th scope="col">Why</th><th scope="col">Found</th><td /></tr></thead>
+          <thead><tr><th scope="col">Container</th><th scope="col">Node</th><th scope="col">App</th><th scope="col">Reason</th><th scope="col">Found</th><td /></tr></thead>
           <tbody>
             {of.map((it) => (
               <tr key={it.node + it.id}>
                 <th scope="row"><code class="nowrap" title={it.id}>{short(it.id)}</code></th><td>{it.node}</td><td>{it.app}</td>
-                <td>{it.reason}{it.running ? "; it runs" : "; it has ended"}</td><td>{clock(it.since)}</td>
-                <td>{it.removing ? <span class="muted">is being removed</span> : <>
+                <td>{it.reason}{it.running ? "; running" : "; exited"}</td><td>{clock(it.since)}</td>
+                <td>{it.removing ? <span class="muted">removing</span> : <>
                   <Act needs="operator" class="small" aria-label={`Adopt orphan ${short(it.id)}`} onClick={() => adopt([it])}>Adopt</Act>{" "}
                   <Act needs="operator" class="small danger" aria-label={`Remove orphan ${short(it.id)}`} onClick={() => removeOrphan(it)}>Remove</Act>
                 </>}</td>

@@ -18,19 +18,19 @@ function Order() {
   return (
     <Ask title="Rebalance" verb="Move" ready={instances.length > 0} line={() => cli.rebalance()} run={async () => void await ask("POST", PATH, { instances })}>
       {error ? <p role="alert">{error.message}</p>
-      : !value ? <p class="muted" aria-busy="true">Playing it on a copy of the cluster…</p>
-      : value.moving > 0 ? <p>{count(value.moving, "instance")} {value.moving === 1 ? "is" : "are"} still to go that somebody told to move.</p>
-      : instances.length === 0 ? <p>No instance would be much better off elsewhere.</p>
-      : <p>Each ends when its successor serves.</p>}
+      : !value ? <p class="muted" aria-busy="true">Running a dry run…</p>
+      : value.moving > 0 ? <p>{count(value.moving, "instance")} {value.moving === 1 ? "is" : "are"} still moving after an earlier request.</p>
+      : instances.length === 0 ? <p>No move would improve the balance significantly.</p>
+      : <p>Each instance stops once its replacement is healthy.</p>}
       {value && value.moves.length + value.stays.length > 0 && <Moves of={value} />}
     </Ask>
   );
 }
 
 const Moves = ({ of }: { of: Rebalance }) => (
-  <Scroll label="What moves, and what stays">
+  <Scroll label="Planned moves">
     <table>
-      <thead><tr><th scope="col">App</th><th scope="col">Goes</th><th scope="col">Why</th></tr></thead>
+      <thead><tr><th scope="col">App</th><th scope="col">Move</th><th scope="col">Reason</th></tr></thead>
       <tbody>
         {of.moves.map((it) => (
           <tr key={it.instance}><th scope="row"><a href={appHref(it.app)}>{it.app}</a></th><td>from {it.from} to {it.to}</td><td>{it.why}</td></tr>

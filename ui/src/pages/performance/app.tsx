@@ -18,14 +18,14 @@ export function AppPerformancePage({ id }: { id: string }) {
   return (
     <>
       <p class="crumb"><a href={href("/performance", { branch: parameter("branch") })}>Performance</a> /</p>
-      <Heading title={id}><Branches of={all ?? []} /><a class="button" href={appHref(id)}>The app</a></Heading>
+      <Heading title={id}><Branches of={all ?? []} /><a class="button" href={appHref(id)}>Show app</a></Heading>
       {error ? <Empty><p role="alert"><strong>{error.message}</strong></p></Empty>
-      : !all ? <p class="muted" aria-busy="true">Reading…</p>
-      : all.length === 0 ? <Begin title={`No builds of ${id} were compared`} app={id} />
-      : !newest ? <Empty>No build of {parameter("branch")} was compared.</Empty>
+      : !all ? <p class="muted" aria-busy="true">Loading…</p>
+      : all.length === 0 ? <Begin title={`No performance reports for ${id}`} app={id} />
+      : !newest ? <Empty>No reports for branch {parameter("branch")}.</Empty>
       : (
         <>
-          <p class="lead"><Verdict of={newest.verdict} /> The newest build is {result(newest)}.</p>
+          <p class="lead"><Verdict of={newest.verdict} /> The latest build is {result(newest)}.</p>
           <Newest of={newest} />
           <OverTime of={shown} />
           <Origin of={newest} />
@@ -37,10 +37,10 @@ export function AppPerformancePage({ id }: { id: string }) {
 }
 
 const Newest = ({ of: it }: { of: PerfReport }) => (
-  <Card title="The newest report" aside={<><Ago time={it.at} />, {count(it.blocks, "block")} of runs{it.parentSha && <>, beside <code>{it.parentSha.slice(0, 8)}</code></>}</>}>
-    <Scroll label="The newest report">
+  <Card title="Latest report" aside={<><Ago time={it.at} />, {count(it.blocks, "block")} of runs{it.parentSha && <>, baseline <code>{it.parentSha.slice(0, 8)}</code></>}</>}>
+    <Scroll label="Latest report">
       <table>
-        <thead><tr><th scope="col">Metric</th><th scope="col" class="num">Before</th><th scope="col" class="num">Now</th><th scope="col" class="num">Change</th><th scope="col" class="num">With 95 %</th><th scope="col">Verdict</th><th scope="col">Why</th></tr></thead>
+        <thead><tr><th scope="col">Metric</th><th scope="col" class="num">Baseline</th><th scope="col" class="num">Candidate</th><th scope="col" class="num">Change</th><th scope="col" class="num">95 % interval</th><th scope="col">Verdict</th><th scope="col">Reason</th></tr></thead>
         <tbody>
           {it.metrics.map((one) => {
             const known = changeOf(one);
@@ -66,9 +66,9 @@ function OverTime({ of }: { of: PerfReport[] }) {
   const isTable = parameter("view") === "table";
   const names = [...new Set(of.flatMap((it) => it.metrics.map((one) => one.name)))];
   return (
-    <Card title="Change to the build before" aside={count(of.length, "report")} actions={
+    <Card title="Change from the baseline" aside={count(of.length, "report")} actions={
       <span class="seg" role="group" aria-label="View">
-        <button type="button" aria-pressed={!isTable} onClick={() => setParameters({ view: "" })}>Plots</button>
+        <button type="button" aria-pressed={!isTable} onClick={() => setParameters({ view: "" })}>Charts</button>
         <button type="button" aria-pressed={isTable} onClick={() => setParameters({ view: "table" })}>Table</button>
       </span>
     }>
@@ -83,9 +83,9 @@ function OverTime({ of }: { of: PerfReport[] }) {
 }
 
 const Values = ({ of, names }: { of: PerfReport[]; names: string[] }) => (
-  <Scroll label="Change to the build before">
+  <Scroll label="Change from the baseline">
     <table>
-      <thead><tr><th scope="col">Compared</th><th scope="col">Commit</th><th scope="col">Branch</th><th scope="col">Verdict</th>{names.map((it) => <th key={it} scope="col" class="num">{it}</th>)}</tr></thead>
+      <thead><tr><th scope="col">Time</th><th scope="col">Commit</th><th scope="col">Branch</th><th scope="col">Verdict</th>{names.map((it) => <th key={it} scope="col" class="num">{it}</th>)}</tr></thead>
       <tbody>
         {of.map((it) => (
           <tr key={it.at}>

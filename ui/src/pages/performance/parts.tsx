@@ -36,8 +36,8 @@ export const Verdict = ({ of }: { of: string }) => <Chip tone={VERDICTS[of] ?? "
 /** How one begins to compare builds. */
 export const Begin = ({ title, app }: { title: string; app?: string }) => (
   <Card title={title}>
-    <p>Two images of an app run in turn, on one node and under the same load: so it is seen whether the new one needs more, or takes longer, and not only that the machine was busy.</p>
-    <p class="muted">The build of each change does it before it is merged. A copy of the app is made for it, and nothing of that is left:</p>
+    <p>A performance comparison alternates two images of an app on the same node under the same load. This separates a regression in resource use or latency from noise on the node.</p>
+    <p class="muted">Run it in CI before you merge a change. It uses a temporary copy of the app, which it deletes afterwards:</p>
     <Cli line={cli.compare(app ?? "pay/api")} />
   </Card>
 );

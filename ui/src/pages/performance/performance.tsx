@@ -17,14 +17,14 @@ export function PerformancePage() {
       <Heading title="Performance" aside={newest.length > 0 && `${newest.length}`}><Branches of={all ?? []} /></Heading>
       <Tabs />
       {error ? <Empty><p role="alert"><strong>{error.message}</strong></p></Empty>
-      : !all ? <p class="muted" aria-busy="true">Reading…</p>
-      : all.length === 0 ? <Begin title="No builds were compared" />
-      : newest.length === 0 ? <Empty>No build of {parameter("branch")} was compared.</Empty>
+      : !all ? <p class="muted" aria-busy="true">Loading…</p>
+      : all.length === 0 ? <Begin title="No performance reports" />
+      : newest.length === 0 ? <Empty>No reports for branch {parameter("branch")}.</Empty>
       : (
         <div class="card">
-          <Scroll label="The newest report of each app">
+          <Scroll label="Latest report of each app">
             <table>
-              <thead><tr><th scope="col">App</th><th scope="col">Verdict</th><th scope="col">Its newest build is</th><th scope="col">Compared</th><th scope="col">Commit</th><th scope="col">Branch</th><th scope="col">Build</th></tr></thead>
+              <thead><tr><th scope="col">App</th><th scope="col">Verdict</th><th scope="col">Result</th><th scope="col">Time</th><th scope="col">Commit</th><th scope="col">Branch</th><th scope="col">Build</th></tr></thead>
               <tbody>
                 {newest.map((it) => (
                   <tr key={it.app}>
@@ -34,7 +34,7 @@ export function PerformancePage() {
                     <td class="nowrap"><Ago time={it.at} /></td>
                     <td class="nowrap"><code><Shown at={commitHref(it.git, it.ci)}>{it.git?.sha?.slice(0, 8) ?? "–"}</Shown></code></td>
                     <td>{it.git?.branch ?? "–"}</td>
-                    <td><Shown at={buildHref(it.ci)}>{it.ci?.build ?? (it.ci?.url ? "its page" : "–")}</Shown></td>
+                    <td><Shown at={buildHref(it.ci)}>{it.ci?.build ?? (it.ci?.url ? "Show build" : "–")}</Shown></td>
                   </tr>
                 ))}
               </tbody>

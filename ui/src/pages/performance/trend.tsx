@@ -27,13 +27,13 @@ export function Trend({ name, of }: { name: string; of: PerfReport[] }) {
     return known ? [{ ...known, report, metric }] : [];
   }).slice(0, SHOWN_MAX).reverse();
   const last = found.at(-1);
-  if (!last) return <div class="trend"><h3>{name}</h3><p class="muted">No change is known: the newest report says why.</p></div>;
+  if (!last) return <div class="trend"><h3>{name}</h3><p class="muted">No data. See the latest report for the reason.</p></div>;
   const lines = limits(found.map((it) => it.metric));
   const down = scale(found, lines);
   const y = (ratio: number): number => Math.round(EDGE + down(ratio) * (HEIGHT - 2 * EDGE));
   // The outermost has its name first.
   const named = [lines[1]!, 1, lines[0]!].reduce<number[]>((them, it) => (them.some((one) => Math.abs(y(one) - y(it)) < TEXT) ? them : [...them, it]), []);
-  const label = `${name}, ${found.length === 1 ? "one report" : `the last ${found.length} reports`}. The newest: ${change(last.ratio)}, with 95 % certainty ${interval(last)}, ${last.metric.verdict}.`;
+  const label = `${name}, ${found.length === 1 ? "one report" : `the last ${found.length} reports`}. Latest: ${change(last.ratio)}, 95 % confidence interval ${interval(last)}, ${last.metric.verdict}.`;
   return (
     <div class="trend">
       <h3>{name} <span class="muted">{change(last.ratio)}</span></h3>
@@ -59,9 +59,9 @@ export function Trend({ name, of }: { name: string; of: PerfReport[] }) {
 
 /** What is what in the plots. */
 export const Legend = () => (
-  <ul class="shapes" aria-label="In the plots">
+  <ul class="shapes" aria-label="Legend">
     {Object.keys(SHAPES).map((it) => <li key={it}><svg width="14" height="14" viewBox="-7 -7 14 14" aria-hidden="true"><Shape of={it} /></svg> {it}</li>)}
-    <li><svg width="14" height="14" viewBox="-7 -7 14 14" aria-hidden="true"><line class="lies" x1="0" x2="0" y1="-7" y2="7" /></svg> where the change lies with 95 %</li>
-    <li class="muted">The newest is on the right. The lines are the newest report's limits.</li>
+    <li><svg width="14" height="14" viewBox="-7 -7 14 14" aria-hidden="true"><line class="lies" x1="0" x2="0" y1="-7" y2="7" /></svg> 95 % confidence interval</li>
+    <li class="muted">The latest report is on the right. The lines show its thresholds.</li>
   </ul>
 );

@@ -4,6 +4,7 @@ import type { Flow, ReleaseFlow } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
 import { STAGES, TARGET, longest } from "../../lib/flow.ts";
 import { count } from "../../lib/format.ts";
+import { labelOf } from "../../lib/labels.ts";
 import { usePolled } from "../../lib/poll.ts";
 import { Ago, Card, Cli, Empty, Heading, Scroll } from "../../parts/parts.tsx";
 import { href, parameter, releaseHref, setParameters } from "../../shell/router.ts";
@@ -20,7 +21,7 @@ export function FlowPage() {
   const choices = [...new Set(["7", DAYS, "90", "365", days])].sort((a, b) => Number(a) - Number(b));
   return (
     <>
-      <Heading title="Flow">
+      <Heading title="Release stats">
         <label>Environment <select value={to} onChange={(event) => setParameters({ to: event.currentTarget.value })}>
           <option value="">any</option>
           {[...new Set([...places(), ...(to ? [to] : [])])].map((it) => <option key={it}>{it}</option>)}
@@ -31,10 +32,10 @@ export function FlowPage() {
       </Heading>
       <Tabs />
       {error ? <Empty><p role="alert"><strong>{error.message}</strong></p></Empty>
-      : !flow ? <p class="muted" aria-busy="true">Reading…</p>
+      : !flow ? <p class="muted" aria-busy="true">Loading…</p>
       : <>
           {flow.deployments > 0 ? <Figures of={flow} /> : <Empty>Nothing was deployed{to && ` to ${to}`} in the last {count(flow.days, "day")}.</Empty>}
-          {flow.releases.length > 0 ? <Arrived of={flow.releases} /> : <Begin title={`No release has arrived${to && ` in ${to}`}`} />}
+          {flow.releases.length > 0 ? <Arrived of={flow.releases} /> : <Begin title={`No releases deployed${to && ` to ${to}`}`} />}
         </>}
       <Cli line={cli.flow(to, days === DAYS ? "" : days)} />
     </>
@@ -43,23 +44,23 @@ export function FlowPage() {
 
 function Figures({ of: it }: { of: Flow }) {
   const { medianSeconds: half, p90Seconds: most } = it;
-  const [where, scale] = [it.to ? `are in ${it.to}` : "have arrived", Math.max(most ?? 0, TARGET * 1.25)];
+  const [where, scale] = [it.to ? ` to ${it.to}` : "", Math.max(most ?? 0, TARGET * 1.25)];
   const slow = longest(it.releases);
   return (
     <>
       {half !== undefined && most !== undefined && (
         <p class="lead">
-          Half of the releases {where} {took(half)} after their commit, nine of ten after {took(most)}: {most <= TARGET ? "within" : half <= TARGET ? "the slow ones miss" : "most miss"} the target of {took(TARGET)}.
-          {slow && <> Most of that time is <strong>{slow.name}</strong>, {STAGES[slow.name]}: {Math.round(slow.part * 100)} %.</>}
+          Lead time{where} is {took(half)} at the median and {took(most)} at p90: {most <= TARGET ? "within" : half <= TARGET ? "the slowest releases miss" : "most releases miss"} the target of {took(TARGET)}.
+          {slow && <> The slowest stage is <strong>{labelOf(slow.name)}</strong> ({STAGES[slow.name]}), with {Math.round(slow.part * 100)} % of the time.</>}
         </p>
       )}
-      <Card title="In figures" aside={`the last ${count(it.days, "day")}`}>
+      <Card title="Summary" aside={`last ${count(it.days, "day")}`}>
         <dl class="kv">
-          {half !== undefined && <><dt>Half arrive within</dt><dd><Goal seconds={half} scale={scale} /></dd></>}
-          {most !== undefined && <><dt>Nine of ten within</dt><dd><Goal seconds={most} scale={scale} /></dd></>}
-          <dt>Deployments</dt><dd>{it.deploymentsPerDay} a day, {it.deployments} in all</dd>
+          {half !== undefined && <><dt>Median lead time</dt><dd><Goal seconds={half} scale={scale} /></dd></>}
+          {most !== undefined && <><dt>p90 lead time</dt><dd><Goal seconds={most} scale={scale} /></dd></>}
+          <dt>Deployments</dt><dd>{it.deploymentsPerDay} per day, {it.deployments} in total</dd>
           <dt>Failed</dt><dd>{it.failed === 0 ? "none" : `${Math.round((it.failed / it.deployments) * 100)} %, ${it.failed} of ${it.deployments}`}</dd>
-          {it.failed > 0 && <><dt>Mended after</dt><dd>{it.restoredSeconds === undefined ? "not yet" : `${took(it.restoredSeconds)}, half of them`}</dd></>}
+          {it.failed > 0 && <><dt>Median time to restore</dt><dd>{it.restoredSeconds === undefined ? "not restored yet" : took(it.restoredSeconds)}</dd></>}
         </dl>
       </Card>
     </>
@@ -78,18 +79,18 @@ function Arrived({ of }: { of: ReleaseFlow[] }) {
   const isTable = parameter("view") === "table";
   const names = Object.keys(STAGES);
   return (
-    <Card title="Where the time went" aside={count(of.length, "arrival")} actions={
+    <Card title="Lead time by stage" aside={count(of.length, "deployment")} actions={
       <span class="seg" role="group" aria-label="View">
         <button type="button" aria-pressed={!isTable} onClick={() => setParameters({ view: "" })}>Bars</button>
         <button type="button" aria-pressed={isTable} onClick={() => setParameters({ view: "table" })}>Table</button>
       </span>
     }>
-      <Scroll label="Releases that have arrived">
+      <Scroll label="Deployed releases">
         <table>
           <thead>
             <tr>
-              <th scope="col">Release</th><th scope="col">Environment</th><th scope="col">Arrived</th><th scope="col" class="num">Took</th><th scope="col">Slowest</th>
-              {isTable ? names.map((it) => <th key={it} scope="col" class="num">{it}</th>) : <th scope="col">Stages</th>}
+              <th scope="col">Release</th><th scope="col">Environment</th><th scope="col">Deployed</th><th scope="col" class="num">Lead time</th><th scope="col">Slowest stage</th>
+              {isTable ? names.map((it) => <th key={it} scope="col" class="num">{labelOf(it)}</th>) : <th scope="col">Stages</th>}
             </tr>
           </thead>
           <tbody>
@@ -99,7 +100,7 @@ function Arrived({ of }: { of: ReleaseFlow[] }) {
                 <td>{it.to ?? "–"}</td>
                 <td class="nowrap"><a href={href(`/deployment/${it.deployment}`)}><Ago time={it.at} /></a></td>
                 <td class="num">{took(it.seconds)}</td>
-                <td>{it.slowest}</td>
+                <td>{labelOf(it.slowest)}</td>
                 {isTable ? names.map((name) => <td key={name} class="num">{took(it.stages.find((one) => one.name === name)?.seconds ?? 0)}</td>) : <td><Way of={it} /></td>}
               </tr>
             ))}

@@ -14,9 +14,9 @@ export const idOf = (it: { project: string; name: string }): string => `${it.pro
 export const places = (): string[] => [...new Set(deployments.value.flatMap((it) => it.environment || []))].sort();
 
 export const Tabs = () => (
-  <nav aria-label="Releases and their way">
+  <nav aria-label="Release pages">
     <ul class="tabs">
-      {[["Releases", "/releases"], ["Flow", "/flow"], ["Performance", "/performance"]].map(([name, page]) => (
+      {[["Releases", "/releases"], ["Stats", "/flow"], ["Performance", "/performance"]].map(([name, page]) => (
         <li key={page}><a href={href(page!)} aria-current={path.value === page ? "page" : undefined}>{name}</a></li>
       ))}
     </ul>
@@ -26,10 +26,10 @@ export const Tabs = () => (
 /** How one begins with releases. */
 export const Begin = ({ title }: { title: string }) => (
   <Card title={title}>
-    <p>A release is what a build has made, under a name: the app file, the images and the change log. It is brought to one environment after the other as it is, so that customers get what was tested.</p>
-    <p class="muted">The build of what was merged makes one, and names it by what its commits say:</p>
+    <p>A release is a named build: an app file, its images and a changelog. You promote it unchanged from one environment to the next, so production runs what you tested.</p>
+    <p class="muted">Create one in CI after each merge. Its version is derived from the commit messages:</p>
     <Cli line={cli.newRelease()} />
-    <p class="muted">Then it is promoted:</p>
+    <p class="muted">Then promote it:</p>
     <Cli line={cli.promote("1.4.0", "staging")} />
   </Card>
 );

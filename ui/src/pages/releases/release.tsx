@@ -4,6 +4,7 @@ import { ask, encodeId } from "../../api/client.ts";
 import type { Flow, Release } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
 import { ago } from "../../lib/format.ts";
+import { labelOf } from "../../lib/labels.ts";
 import { pieces } from "../../lib/notes.ts";
 import { usePolled } from "../../lib/poll.ts";
 import { close, open } from "../../parts/actions.tsx";
@@ -26,7 +27,7 @@ export function ReleasePage({ id }: { id: string }) {
     <>
       {crumb}
       <Heading title={name} />
-      {error ? <Empty><p role="alert"><strong>{error.status === 404 ? `There is no release ${id}.` : error.message}</strong></p></Empty> : <p class="muted" aria-busy="true">Reading…</p>}
+      {error ? <Empty><p role="alert"><strong>{error.status === 404 ? `Release ${id} not found.` : error.message}</strong></p></Empty> : <p class="muted" aria-busy="true">Loading…</p>}
     </>
   );
   const images = Object.entries(it.content?.images ?? {});
@@ -34,20 +35,23 @@ export function ReleasePage({ id }: { id: string }) {
     <>
       {crumb}
       <Heading title={name} aside={it.project}>
-        <Act class="primary" onClick={() => open(() => <Promote id={id} />)}>Promote…</Act>
+        <Act onClick={() => open(() => <Promote id={id} />)}>Show promote command</Act>
       </Heading>
-      <p class="lead">Made {ago(it.at)}{it.git?.subject && <>: {it.git.subject}</>}.</p>
+      <p class="lead">Created {ago(it.at)}{it.git?.subject && <>: {it.git.subject}</>}.</p>
       <Arrived id={id} />
       <div class="grid">
-        <Card title="What has changed"><Notes of={it.content?.notes ?? ""} /></Card>
+        <Card title="Release notes">
+          <Notes of={it.content?.notes ?? ""} />
+          <p class="hint">Generated notes list commits only. To compare the contents of two releases, run <code>ekiden release diff</code>.</p>
+        </Card>
         <Card title="Images" aside={`${images.length}`}>
-          {images.length === 0 ? <Empty>Those that its app file names.</Empty> : (
+          {images.length === 0 ? <Empty>The release uses the images in its app file.</Empty> : (
             <dl class="kv">{images.map(([app, image]) => <><dt>{app}</dt><dd><code>{image}</code> <Copy text={image} what={`the image of ${app}`} /></dd></>)}</dl>
           )}
         </Card>
         <Origin of={it} />
         <Card title="App file">
-          <details><summary>As it was released</summary><pre class="log last" tabIndex={0} role="group" aria-label="App file">{it.content?.file}</pre></details>
+          <details><summary>Show the released file</summary><pre class="log last" tabIndex={0} role="group" aria-label="App file">{it.content?.file}</pre></details>
         </Card>
       </div>
       <Cli line={cli.release(id)} />
@@ -60,21 +64,21 @@ function Arrived({ id }: { id: string }) {
   const { value, error } = usePolled(`way of ${id}`, () => ask<Flow>("GET", `/v3/flow?days=${DAYS}`), true, PACE);
   const all = value?.releases.filter((it) => it.release === id);
   return (
-    <Card title="Where it has arrived" aside={all && `${all.length}`}>
+    <Card title="Deployments" aside={all && `${all.length}`}>
       {error ? <p role="alert"><strong>{error.message}</strong></p>
-      : !all ? <p class="muted" aria-busy="true">Reading…</p>
-      : all.length === 0 ? <Empty>Nowhere yet, or longer ago than deployments are remembered: to promote it brings it somewhere.</Empty>
+      : !all ? <p class="muted" aria-busy="true">Loading…</p>
+      : all.length === 0 ? <Empty>This release has not been promoted, or its deployments have expired from the history.</Empty>
       : (
-        <Scroll label="Where it has arrived">
+        <Scroll label="Deployments of this release">
           <table>
-            <thead><tr><th scope="col">Environment</th><th scope="col">Arrived</th><th scope="col">Took</th><th scope="col">Slowest</th></tr></thead>
+            <thead><tr><th scope="col">Environment</th><th scope="col">Deployed</th><th scope="col">Lead time</th><th scope="col">Slowest stage</th></tr></thead>
             <tbody>
               {all.map((it) => (
                 <tr key={it.deployment}>
                   <th scope="row">{it.to ?? "–"}</th>
                   <td class="nowrap"><a href={href(`/deployment/${it.deployment}`)}><Ago time={it.at} /></a></td>
                   <td class="nowrap">{took(it.seconds)}</td>
-                  <td>{it.slowest}</td>
+                  <td>{labelOf(it.slowest)}</td>
                 </tr>
               ))}
             </tbody>
@@ -87,7 +91,7 @@ function Arrived({ id }: { id: string }) {
 
 function Notes({ of }: { of: string }) {
   const found = pieces(of);
-  if (found.length === 0) return <Empty>Nobody wrote it down.</Empty>;
+  if (found.length === 0) return <Empty>No release notes.</Empty>;
   return <>{found.map((it, n) => (
     "heading" in it ? <h3 key={n}>{it.heading}</h3>
     : "items" in it ? <ul key={n} class="plain">{it.items.map((one, at) => <li key={at}>{one}</li>)}</ul>
@@ -100,11 +104,11 @@ function Promote({ id }: { id: string }) {
   const [to, setTo] = useState("");
   return (
     <Dialog title={`Promote ${id}`} onClose={close}>
-      <p>The command line does it: it lays what differs in the environment over the release's app file, and deploys that with the very images that were released.</p>
-      <p><label>Environment, as the app file names it <TextInput class="full" autofocus spellcheck={false} list="places" value={to} onValue={setTo} /></label></p>
+      <p>Run this command to deploy the release's images with the environment's overrides from the app file.</p>
+      <p><label>Environment name in the app file <TextInput class="full" autofocus spellcheck={false} list="places" value={to} onValue={setTo} /></label></p>
       <datalist id="places">{places().map((it) => <option key={it} value={it} />)}</datalist>
       <Cli line={cli.promote(id, to)} />
-      <p class="muted">Where a newer release is, this brings the older one back.</p>
+      <p class="muted">If the environment runs a newer release, this rolls it back.</p>
     </Dialog>
   );
 }

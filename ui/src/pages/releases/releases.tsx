@@ -27,14 +27,14 @@ export function ReleasesPage() {
       </Heading>
       <Tabs />
       {error ? <Empty><p role="alert"><strong>{error.message}</strong></p></Empty>
-      : !all ? <p class="muted" aria-busy="true">Reading…</p>
-      : all.length === 0 ? <Begin title="There are no releases" />
+      : !all ? <p class="muted" aria-busy="true">Loading…</p>
+      : all.length === 0 ? <Begin title="No releases" />
       : shown.length === 0 ? <Empty>{project} has no releases.</Empty>
       : (
         <div class="card">
           <Scroll label="Releases">
             <table>
-              <thead><tr><th scope="col">Release</th><th scope="col">Project</th><th scope="col">Made</th><th scope="col">Commit</th><th scope="col">Branch</th><th scope="col">By</th><th scope="col">Subject</th></tr></thead>
+              <thead><tr><th scope="col">Release</th><th scope="col">Project</th><th scope="col">Created</th><th scope="col">Commit</th><th scope="col">Branch</th><th scope="col">Author</th><th scope="col">Subject</th></tr></thead>
               <tbody>
                 {shown.map((it) => (
                   <tr key={idOf(it)}>

@@ -2,6 +2,7 @@
 import type { ReleaseFlow } from "../../api/types.ts";
 import { STAGES, parts } from "../../lib/flow.ts";
 import { span } from "../../lib/format.ts";
+import { labelOf } from "../../lib/labels.ts";
 
 /** How long something took, of seconds. */
 export const took = (seconds: number): string => span(seconds * 1000);
@@ -11,11 +12,11 @@ const NAMED = 0.16;
 
 export function Way({ of: { stages, slowest } }: { of: ReleaseFlow }) {
   const there = parts(stages);
-  const label = there.map((it) => `${it.name} ${took(it.seconds)}`).join(", ") || "no time at all";
+  const label = there.map((it) => `${labelOf(it.name)} ${took(it.seconds)}`).join(", ") || "0 s";
   return (
     <div class="way" role="img" aria-label={label} title={label}>
       {there.map((it) => (
-        <span key={it.name} class={`s-${it.name} ${it.name === slowest ? "longest" : ""}`} style={{ flexGrow: it.part * 100 }}>{it.part >= NAMED && it.name}</span>
+        <span key={it.name} class={`s-${it.name} ${it.name === slowest ? "longest" : ""}`} style={{ flexGrow: it.part * 100 }}>{it.part >= NAMED && labelOf(it.name)}</span>
       ))}
     </div>
   );
@@ -24,6 +25,6 @@ export function Way({ of: { stages, slowest } }: { of: ReleaseFlow }) {
 /** Which pattern is which stage. */
 export const Legend = () => (
   <ul class="stages" aria-label="Stages">
-    {Object.entries(STAGES).map(([name, what]) => <li key={name}><i class={`s-${name}`} /><strong>{name}</strong> <span class="muted">{what}</span></li>)}
+    {Object.entries(STAGES).map(([name, what]) => <li key={name}><i class={`s-${name}`} /><strong>{labelOf(name)}</strong> <span class="muted">{what}</span></li>)}
   </ul>
 );

@@ -15,16 +15,16 @@ export function SecretsPage() {
     <>
       <Heading title="Secrets" aside={all && all.length > 0 && `${all.length}`} />
       {error ? <Empty><p role="alert"><strong>{error.message}</strong></p></Empty>
-      : !all ? <p class="muted" aria-busy="true">Reading…</p>
+      : !all ? <p class="muted" aria-busy="true">Loading…</p>
       : all.length === 0 ? (
-        <Card title="There are no secrets">
-          <p class="muted">A secret is a value that apps have, as a variable or a file, and that nobody reads. It is set on the command line.</p>
+        <Card title="No secrets">
+          <p class="muted">Apps receive a secret as an environment variable or a file. Users cannot read its value. Set secrets with the CLI.</p>
         </Card>
       ) : (
         <div class="card">
           <Scroll label="Secrets">
             <table>
-              <thead><tr><th scope="col">Secret</th><th scope="col">Set</th><th scope="col">Who</th><th scope="col">Apps that have it</th></tr></thead>
+              <thead><tr><th scope="col">Secret</th><th scope="col">Updated</th><th scope="col">Updated by</th><th scope="col">Used by</th></tr></thead>
               <tbody>
                 {all.map((it) => (
                   <tr key={it.path}>
@@ -34,7 +34,7 @@ export function SecretsPage() {
                     <td>
                       {it.users.length === 0 && "none"}
                       {it.users.map(({ app, outdated }) => (
-                        <div key={app}>{summary(app)?.peek().kind === "app" ? <a href={appHref(app)}>{app}</a> : app} {outdated && <Chip tone="warn">Has that of {clock(outdated)}</Chip>}</div>
+                        <div key={app}>{summary(app)?.peek().kind === "app" ? <a href={appHref(app)}>{app}</a> : app} {outdated && <Chip tone="warn"><span title={`Uses the value from ${clock(outdated)}`}>Outdated value: restart to apply</span></Chip>}</div>
                       ))}
                     </td>
                   </tr>

@@ -15,7 +15,7 @@ export function WaitingPage() {
   return (
     <>
       <Heading title="Waiting" aside={all.length > 0 && `${count(all.reduce((sum, it) => sum + it.instances.missing, 0), "instance")} of ${count(all.length, "app")}`} />
-      {all.length === 0 && <Card title="Nothing waits"><p class="muted">All that shall run runs, or is on its way. Here stands what finds no node, or fails and is tried again, with the reason of each node.</p></Card>}
+      {all.length === 0 && <Card title="No apps are waiting"><p class="muted">This page lists apps that cannot be placed or are being retried after failures, with the reason for each node.</p></Card>}
       {all.map((it) => <Waits key={it.id} it={it} />)}
       <Cli line={cli.queue()} />
     </>
@@ -31,11 +31,11 @@ function Waits({ it }: { it: AppSummary }) {
       aside={<>{count(it.instances.missing, "instance")} missing since {clock(it.since)} ({span(now.value - Date.parse(it.since))}){it.restarts > 0 && `, ${count(it.restarts, "restart")}`}</>}
       actions={<>
         <StatusChip of={it} />
-        {it.nextRetryAt && <Act aria-label={`Try now: ${id}`} onClick={() => void resetDelay(id)}>Try now</Act>}
+        {it.nextRetryAt && <Act aria-label={`Retry now: ${id}`} onClick={() => void resetDelay(id)}>Retry now</Act>}
       </>}>
       {value && <Reasons of={value} needs={it} />}
       {isOfFailures && failure && <p>Last failure, on {failure.node} at {clock(failure.at)}: <strong>{failure.message}</strong></p>}
-      {it.reason === "no node" && <Empty>There is no node: an agent joins with <code>ekiden agent</code>.</Empty>}
+      {it.reason === "no node" && <Empty>The cluster has no nodes. Add one with <code>ekiden agent</code>.</Empty>}
       <Cli line={it.nextRetryAt ? cli.reset(id) : cli.explain(id)} />
     </Card>
   );
