@@ -1,4 +1,4 @@
-// How the server's words look: which of them is right for an app the server alone decides (docs/status.md).
+// How the server's words look: which of them is right for an app the server alone decides (docs/reference/events-and-statuses.md).
 import type { AppSummary } from "./api/types.ts";
 
 /** How an app is, in the server's word. */

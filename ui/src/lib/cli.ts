@@ -1,4 +1,4 @@
-// What each action is on the command line: docs/cli.md.
+// What each action is on the command line: docs/reference/cli.md.
 import type { EnvironmentRequest } from "../api/types.ts";
 
 /** Quoted where a shell would take it apart. */

@@ -1,4 +1,4 @@
-// Under which names instances stand in Consul: docs/consul.md.
+// Under which names instances stand in Consul: docs/how-to/consul.md.
 import type { App } from "../api/store.ts";
 
 const LABEL_MAX = 63;

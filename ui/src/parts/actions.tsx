@@ -109,7 +109,7 @@ const Message = ({ text }: { text: string }) => <>{text.split(/`([^`]+)`/).map((
 export function Failure({ error }: { error: ApiError }) {
   const held = error.deployments.length > 0;
   // These hints are for API clients. The UI shows the invalid fields, a login form or a button instead.
-  const hint = held || error.hint?.includes("`violations`") || error.status === 401 ? undefined : error.hint;
+  const hint = held || error.hint?.includes("violations") || error.status === 401 ? undefined : error.hint;
   return (
     <div class="failure" role="alert">
       <p><strong>{held ? "Another deployment is in progress." : <Message text={summarize(error)} />}</strong>{error.isUnclear && " The change may have been applied. Check before you retry."}</p>

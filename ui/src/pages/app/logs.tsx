@@ -115,7 +115,7 @@ export function Logs({ app }: Part) {
         } catch (error) {
           if (stop.signal.aborted) return;
           // To ask the same again would be answered the same.
-          if (error instanceof ApiError && error.status >= 400 && error.status < 500) return refuse(error.message.includes("'grep'") ? "The search is not a valid regular expression. To match a character such as ( or [ literally, put a backslash before it." : error.message);
+          if (error instanceof ApiError && error.status >= 400 && error.status < 500) return refuse(error.message.includes("is not a valid regular expression") ? "The search is not a valid regular expression. To match a character such as ( or [ literally, put a backslash before it." : error.message);
           say("The log stream was interrupted. Retrying…");
         }
         await new Promise((done) => setTimeout(done, AGAIN));

@@ -38,7 +38,7 @@ export function Shells({ app }: Part) {
   );
 }
 
-/** The first byte of each message says what it is about: docs/exec.md. */
+/** The first byte of each message says what it is about: docs/how-to/monitoring.md. */
 const INPUT = 0;
 const OUTPUT = [1, 2];
 const END = 3;
