@@ -63,7 +63,7 @@ pub struct State {
     /// The newest version assigned so far. Versions strictly increase, even if clocks go back.
     #[serde(default)]
     pub(crate) newest_version: Version,
-    pub apps: OrdMap<AppId, Arc<App>>,
+    pub(crate) apps: OrdMap<AppId, Arc<App>>,
     pub(crate) instances: OrdMap<InstanceId, Arc<Instance>>,
     pub(crate) nodes: OrdMap<NodeId, Arc<Node>>,
     pub(crate) deployments: OrdMap<DeploymentId, Arc<Deployment>>,
@@ -74,9 +74,9 @@ pub struct State {
     /// The retained versions of the group tree, oldest first. Each deployment that changes the tree adds one.
     pub(crate) tree: OrdSet<Version>,
     /// Apps deleted since the oldest retained tree version, by ID and time of deletion.
-    pub graves: OrdMap<AppId, OrdMap<Version, Arc<Grave>>>,
+    pub(crate) graves: OrdMap<AppId, OrdMap<Version, Arc<Grave>>>,
     pub(crate) reservations: OrdMap<InstanceId, Arc<Reservation>>,
-    pub settings: Settings,
+    pub(crate) settings: Settings,
     /// Reference counts of the service ports in desired versions.
     pub(crate) service_ports: OrdMap<u16, u32>,
     /// Where the search for the next free service port starts.

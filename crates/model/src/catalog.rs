@@ -28,6 +28,7 @@ pub const META_AGAIN: &str = "ekiden-again";
 
 /// The app or port label that names the service.
 pub const LABEL: &str = "consul";
+/// The label that overrides an app's Consul service name.
 pub const NAME_OVERRIDE: &str = "CONSUL_SERVICE_NAME";
 
 /// Maximum length of a DNS label (RFC 1035 §2.3.4).

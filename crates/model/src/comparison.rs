@@ -16,6 +16,7 @@ pub struct Comparison {
 }
 
 impl Comparison {
+    /// Whether no comparison is set.
     pub fn is_none(&self) -> bool {
         self.index == 0
     }

@@ -52,6 +52,7 @@ pub struct Schemas {
 }
 
 impl Schemas {
+    /// Creates an empty set of schemas.
     pub fn new() -> Self {
         let settings = SchemaSettings::openapi3().for_serialize().with(|it| it.meta_schema = None);
         Self { generator: settings.with_transform(RecursiveTransform(tidy)).into_generator(), written: Map::new() }

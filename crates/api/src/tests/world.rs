@@ -15,35 +15,35 @@ use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
 /// An API and its control plane.
-pub(super) struct World {
-    pub(super) fake: Fake,
-    pub(super) router: Router,
-    pub(super) shutdown: CancellationToken,
+pub(crate) struct World {
+    pub(crate) fake: Fake,
+    pub(crate) router: Router,
+    pub(crate) shutdown: CancellationToken,
 }
 
 /// A fully read response.
 #[derive(Debug)]
-pub(super) struct Answer {
-    pub(super) status: u16,
-    pub(super) headers: HeaderMap,
-    pub(super) text: String,
+pub(crate) struct Answer {
+    pub(crate) status: u16,
+    pub(crate) headers: HeaderMap,
+    pub(crate) text: String,
 }
 
 impl Answer {
     /// Returns the body as JSON, or `null` if it is not JSON.
-    pub(super) fn json(&self) -> Value {
+    pub(crate) fn json(&self) -> Value {
         serde_json::from_str(&self.text).unwrap_or(Value::Null)
     }
 
     /// Returns a header's value, or an empty string.
-    pub(super) fn header(&self, name: &str) -> &str {
+    pub(crate) fn header(&self, name: &str) -> &str {
         self.headers.get(name).map_or("", |it| it.to_str().unwrap())
     }
 }
 
 impl World {
     /// Creates a cluster of two nodes.
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let fake = Fake::new();
         fake.add_node("n1", 4, 4096);
         fake.add_node("n2", 4, 4096);
@@ -51,7 +51,7 @@ impl World {
     }
 
     /// Creates a cluster of two nodes with a default image for plain commands.
-    pub(super) fn with_commands() -> Self {
+    pub(crate) fn with_commands() -> Self {
         let world = Self::new();
         let settings = Settings { command_image: "alpine:3".to_owned(), ..world.fake.state().settings().clone() };
         world.fake.apply(Principal::Leader, Command::Configure { settings }).unwrap();
@@ -59,7 +59,7 @@ impl World {
     }
 
     /// Creates an API with this control plane and configuration.
-    pub(super) fn with(fake: Fake, config: Config) -> Self {
+    pub(crate) fn with(fake: Fake, config: Config) -> Self {
         let shutdown = CancellationToken::new();
         let metrics = HttpMetrics::register(&Registry::new()).unwrap();
         let router = Api::new(fake.clone(), config, metrics, shutdown.clone()).router();
@@ -67,26 +67,26 @@ impl World {
     }
 
     /// Sends a request such as `GET /v2/apps`, with an optional JSON body.
-    pub(super) async fn ask(&self, line: &str, body: impl Into<Value>) -> Answer {
+    pub(crate) async fn ask(&self, line: &str, body: impl Into<Value>) -> Answer {
         let body = body.into();
         let text = if body.is_null() { String::new() } else { body.to_string() };
         self.send(line, &[("content-type", "application/json")], text).await
     }
 
     /// Sends a request without a body and returns the response's headers and bytes.
-    pub(super) async fn bytes(&self, line: &str, headers: &[(&str, &str)]) -> (HeaderMap, Vec<u8>) {
+    pub(crate) async fn bytes(&self, line: &str, headers: &[(&str, &str)]) -> (HeaderMap, Vec<u8>) {
         let (parts, body) = self.exchange(line, headers, Body::empty()).await;
         (parts.headers, body)
     }
 
     /// Sends a request without a body and returns only the status and headers.
-    pub(super) async fn head(&self, line: &str, headers: &[(&str, &str)]) -> (u16, HeaderMap) {
+    pub(crate) async fn head(&self, line: &str, headers: &[(&str, &str)]) -> (u16, HeaderMap) {
         let response = self.router.clone().oneshot(request(line, headers, Body::empty())).await.unwrap();
         (response.status().as_u16(), response.headers().clone())
     }
 
     /// Sends a request with these headers.
-    pub(super) async fn send(&self, line: &str, headers: &[(&str, &str)], body: impl Into<Body>) -> Answer {
+    pub(crate) async fn send(&self, line: &str, headers: &[(&str, &str)], body: impl Into<Body>) -> Answer {
         let (parts, body) = self.exchange(line, headers, body.into()).await;
         let text = String::from_utf8(body).unwrap();
         super::raml::check_answer(line, parts.status.as_u16(), &text);
@@ -94,7 +94,7 @@ impl World {
     }
 
     /// Sends a request and returns the response without validating it.
-    pub(super) async fn raw(&self, line: &str, headers: &[(&str, &str)], body: String) -> (u16, HeaderMap, Vec<u8>) {
+    pub(crate) async fn raw(&self, line: &str, headers: &[(&str, &str)], body: String) -> (u16, HeaderMap, Vec<u8>) {
         let (parts, body) = self.exchange(line, headers, body.into()).await;
         (parts.status.as_u16(), parts.headers, body)
     }
@@ -106,14 +106,14 @@ impl World {
     }
 
     /// Posts an app and waits for the cluster to converge.
-    pub(super) async fn run(&self, app: Value) {
+    pub(crate) async fn run(&self, app: Value) {
         let answer = self.ask("POST /v2/apps", app).await;
         assert_eq!(answer.status, 201, "{}", answer.text);
         self.fake.settle();
     }
 
     /// Returns an app's task IDs.
-    pub(super) async fn tasks(&self, app: &str) -> Vec<String> {
+    pub(crate) async fn tasks(&self, app: &str) -> Vec<String> {
         let answer = self.ask(&format!("GET /v2/apps{app}/tasks"), Value::Null).await.json();
         answer["tasks"].as_array().unwrap().iter().map(|it| it["id"].as_str().unwrap().to_owned()).collect()
     }
@@ -129,7 +129,7 @@ fn request(line: &str, headers: &[(&str, &str)], body: Body) -> Request<Body> {
 }
 
 /// Returns a small app on the bridge network with a health check.
-pub(super) fn app(id: &str, instances: u32) -> Value {
+pub(crate) fn app(id: &str, instances: u32) -> Value {
     json!({
         "id": id,
         "instances": instances,

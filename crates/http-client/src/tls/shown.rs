@@ -36,6 +36,7 @@ impl Certificate {
         Ok(())
     }
 
+    /// Returns a TLS acceptor that presents this certificate.
     pub fn acceptor(&self) -> TlsAcceptor {
         Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner)).into()
     }

@@ -52,6 +52,7 @@ pub fn bound_observations(
     Ok((observations, destroyed))
 }
 
+/// Truncates the texts of one observation to their limits.
 pub fn bound_observation(observation: &mut Observation) {
     if let Some(trial) = &mut observation.trial {
         bound_in(trial, TEXT_BYTES_MAX);
